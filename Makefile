@@ -14,7 +14,7 @@ export KEY CHECK DIST SIGNERS
 help: ## Lists what there is to make.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s  %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-demo: ## Shows the product on a KIND cluster, from nothing to a restored backup (CONTEXT=name: on that cluster).
+demo: ## Shows the product on a KIND cluster, from nothing to a restored backup (CONTEXT=name: on that cluster, which has to pull the images).
 	@kind/demo.sh
 
 kind-ha: ## Brings up a KIND cluster with three control planes.

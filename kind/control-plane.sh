@@ -50,6 +50,9 @@ replace() {
   esac | docker exec -i "$node" sh -c "cat >/etc/kubernetes/next.yaml && mv /etc/kubernetes/next.yaml $MANIFEST"
 }
 
+# The program of before takes no connection any more.
+ended() { ! docker exec "$1" bash -c ': </dev/tcp/127.0.0.1/2379'; }
+
 # The API server answers, and the pod that it reports runs the program.
 serves() {
   k get --raw /readyz >/dev/null &&
@@ -65,6 +68,10 @@ trap 'rm -f "$listed" "$before" "$earlier"' EXIT
 wait_for "nothing of $cluster is being deleted" 180 at_rest
 for node in $(kind get nodes --name "$cluster" | grep -- -control-plane | sort); do
   replace "$node"
+  # Before it starts the new pod, kubelet has the API server delete the record of the old one. That one has no data then, and
+  # answers after half a minute. One that starts anew refuses at once.
+  wait_for "the program of before ends on $node" 60 ended "$node"
+  docker exec "$node" pkill -KILL -x kube-apiserver || true
   wait_for "$program serves $node" 180 serves "$node"
 done
 # Controllers that lost the API server for a moment come back by themselves.

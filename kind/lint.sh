@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# Checks everything that can be checked without running the product. `lint.sh audit` checks the dependencies against the
-# advisory database instead, which has to be reachable.
+# Checks everything that can be checked without running the product, and dependencies against the advisory database where that can
+# be reached. `lint.sh audit` checks those alone, and fails where it cannot.
 # Never: changes a file.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
 CARGO_DENY_VERSION=0.20.2
+ADVISORIES=https://github.com/RustSec/advisory-db
 
 cargo_deny() {
   local folder
@@ -40,5 +41,10 @@ step "clippy" cargo clippy --quiet --workspace --all-targets --features kvnode/f
 export RUSTDOCFLAGS="-D warnings"
 step "documentation" cargo doc --quiet --workspace --no-deps --document-private-items --locked
 step "dependencies" cargo_deny bans licenses sources
+if timeout 10 git ls-remote --quiet "$ADVISORIES" HEAD >/dev/null 2>&1; then
+  step "advisories" cargo_deny advisories
+else
+  say "advisories about dependencies were not looked up: $ADVISORIES cannot be reached"
+fi
 step "shell scripts" check_scripts
 step "chart" check_chart

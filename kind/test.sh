@@ -25,16 +25,21 @@ finish() {
   fi
 }
 
+# The namespaces of the promises are deleted while others are tried.
+namespaces_gone() {
+  local left
+  left=$(kubectl --context "kind-$E2E_CLUSTER" get namespaces -o name) && ! grep -q '^namespace/e2e-' <<<"$left"
+}
+
 end_to_end() {
   trap finish EXIT
-  # It waits more than it computes, so it goes on while the cluster and the images are made.
+  # It waits more than it computes, so it goes on beside what comes next.
   SEED=1 DRIVER=$TARGET_DIR/debug/differential quiet "comparison with etcd" "$KIND_DIR/differential.sh" &
   local comparison=$!
   "$KIND_DIR/engine.sh"
   step "cluster" "$KIND_DIR/up.sh" "$E2E_CLUSTER" core01.config
   # The programs that the other tests used: there is no second build, and their arithmetic and assertions are checked here too.
   BINARIES=$TARGET_DIR/debug step "images" "$KIND_DIR/images.sh" "$E2E_CLUSTER"
-  wait "$comparison" || die "kvnode and etcd differ, see above"
   # shellcheck disable=SC1091 # written by images.sh
   . "$CACHE/images.env"
   export KVNODE_E2E_CONTEXT=kind-$E2E_CLUSTER KVNODE_E2E_TABLE=$CACHE/promises.table
@@ -50,8 +55,10 @@ end_to_end() {
   fi
   # Promises wait more than they compute: several go on at once, each in a namespace of its own.
   step "end-to-end tests" cargo test --locked --workspace --test promises -- --test-threads=4 --skip alone:: "${left_out[@]}"
+  wait "$comparison" || die "kvnode and etcd differ, see above"
   step "end-to-end tests that want the cluster for themselves" \
     cargo test --locked --workspace --test promises -- --test-threads=1 alone:: "${left_out[@]}"
+  wait_for "nothing of the promises is left" 180 namespaces_gone
   # Public node images have an etcd of the version before, which takes a downgrade first.
   if offline; then step "control plane back on etcd" "$KIND_DIR/control-plane.sh" "$E2E_CLUSTER" etcd; fi
 }
@@ -64,7 +71,8 @@ step "lint" "$KIND_DIR/lint.sh"
 step "building everything" cargo build --locked --workspace --bins --tests
 # A test whose tool is missing fails here instead of passing by doing nothing.
 export KVNODE_REQUIRE_TOOLS=1
-step "tests of all crates" cargo test --locked --workspace
+# Those that run processes wait more than they compute.
+RUST_TEST_THREADS=$((2 * $(nproc))) step "tests of all crates" cargo test --locked --workspace
 step "simulated clusters before etcd's judge" "$REPO_DIR/e2e/conformance/simulated.sh" 100
 # Compiled without optimisation, its arithmetic and assertions are checked.
 export SERVER=$TARGET_DIR/debug/kvnode

@@ -7,6 +7,7 @@ appVersion: 0.1.0
 kubeVersion: ">=1.33.0-0"
 keywords: [etcd, kvnode, operator, database]
 home: https://github.com/kvnode/kvnode
+icon: https://raw.githubusercontent.com/kvnode/kvnode/main/operator/docs/pictures/icon.svg
 sources: [https://github.com/kvnode/kvnode]
 maintainers:
   - name: kvnode

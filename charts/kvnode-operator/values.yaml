@@ -81,6 +81,9 @@ admissionPolicy:
   # admissionPolicy.protectedNamespaces are namespaces in which it may write nothing. Without effect with watchNamespaces:
   # then it may write in those alone.
   protectedNamespaces: [kube-system]
+  # admissionPolicy.protectMembers makes a second policy, for all others: as long as an EtcdCluster exists, its volume claims, its
+  # StatefulSet and the record of how it began are not deleted, and the StatefulSet is not scaled.
+  protectMembers: false
 
 serviceAccount:
   # serviceAccount.create makes the service account.

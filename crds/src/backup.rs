@@ -107,7 +107,7 @@ impl Compression {
     }
 }
 
-/// Where a backup stands; derived from its conditions, for the table.
+/// Where a backup stands. Its conditions say the same, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum BackupPhase {
     /// Not begun; the message says what it waits for.

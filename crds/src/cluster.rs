@@ -14,7 +14,7 @@ use crate::backup::{
     JOB_VOLUMES_WORDS,
 };
 use crate::maintenance::MaintenanceWindow;
-use crate::names::PAUSED_ANNOTATION;
+use crate::names::{ClusterNames, PAUSED_ANNOTATION};
 use crate::pod_template::PodTemplatePatch;
 use crate::progress::{OperationProgress, Wait};
 use crate::service::{ClientService, IpFamily, IpFamilyPolicy};
@@ -350,6 +350,18 @@ pub struct EtcdOptions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 50, max = 50000))]
     pub election_timeout_milliseconds: Option<i32>,
+    /// How much members measure. Default: Basic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metrics: Option<MetricsLevel>,
+}
+
+/// How much members measure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum MetricsLevel {
+    /// What the chart's alerts and dashboards need.
+    Basic,
+    /// How long each kind of request takes, too: `grpc_server_handling_seconds`.
+    Extensive,
 }
 
 /// How old revisions are compacted.
@@ -372,7 +384,8 @@ pub struct ClusterTls {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provided: Option<ProvidedTls>,
     /// cert-manager does, by this issuer. The operator asks it for the certificates of members, applications and itself, and
-    /// goes on to sign those that members show to each other: a peer is more than root.
+    /// goes on to sign those that members show to each other: a peer is more than root. Members let in every client with a
+    /// certificate of this issuer, so let it sign for this cluster alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer_ref: Option<IssuerRef>,
 }
@@ -524,6 +537,15 @@ pub enum DeletionPolicy {
 }
 
 impl EtcdCluster {
+    /// Names of its objects.
+    pub fn names(&self) -> ClusterNames {
+        let meta = &self.metadata;
+        ClusterNames::new(
+            meta.namespace.as_deref().unwrap_or_default(),
+            meta.name.as_deref().unwrap_or_default(),
+        )
+    }
+
     /// True if nothing of it is to be changed, by its spec or by the annotation.
     pub fn is_paused(&self) -> bool {
         let annotation = self.metadata.annotations.as_ref().and_then(|all| all.get(PAUSED_ANNOTATION));
@@ -659,7 +681,7 @@ pub struct EtcdClusterStatus {
     /// Members that are voters and healthy.
     #[serde(default)]
     pub ready_replicas: i32,
-    /// Healthy voters of wished-for members, such as `2/3`.
+    /// How many voters are healthy, and how many members the spec asks for, such as `2/3`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<String>,
     /// One or a few words for the table: Healthy, or what is going on.

@@ -12,6 +12,7 @@ pub mod cert_manager;
 pub mod cluster;
 pub mod conditions;
 mod cron;
+pub mod explain;
 pub mod maintenance;
 pub mod names;
 pub mod operation;
@@ -34,8 +35,9 @@ pub use schedule::{EtcdBackupSchedule, EtcdBackupScheduleSpec, EtcdBackupSchedul
 pub use user::{EtcdUser, EtcdUserSpec, EtcdUserStatus};
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{CustomResourceDefinition, JSON};
-use kube::CustomResourceExt;
 use serde_json::json;
+
+use explain::explained;
 
 /// API group of every kind here.
 pub const GROUP: &str = "kvnode.io";
@@ -45,11 +47,11 @@ pub const VERSION: &str = "v1alpha1";
 /// The definitions of all five kinds, in the order their files are listed.
 pub fn all() -> Vec<CustomResourceDefinition> {
     let all = [
-        EtcdBackup::crd(),
-        EtcdBackupSchedule::crd(),
-        EtcdCluster::crd(),
-        EtcdOperation::crd(),
-        EtcdUser::crd(),
+        explained::<EtcdBackup, EtcdBackupSpec, EtcdBackupStatus>(),
+        explained::<EtcdBackupSchedule, EtcdBackupScheduleSpec, EtcdBackupScheduleStatus>(),
+        explained::<EtcdCluster, EtcdClusterSpec, EtcdClusterStatus>(),
+        explained::<EtcdOperation, EtcdOperationSpec, EtcdOperationStatus>(),
+        explained::<EtcdUser, EtcdUserSpec, EtcdUserStatus>(),
     ];
     all.into_iter().map(unobserved_at_first).collect()
 }

@@ -17,10 +17,10 @@ pub struct MaintenanceWindow {
     #[serde(default = "default_time_zone")]
     #[schemars(length(min = 1, max = 64))]
     pub time_zone: String,
-    /// Minutes for which it stays open. A member takes about half a minute to restart; what is not done when the window closes
-    /// follows in the next one.
-    #[schemars(range(min = 10, max = 10080))]
-    pub duration_minutes: i64,
+    /// Seconds for which it stays open: ten minutes to a week. A member takes about half a minute to restart; what is not done when
+    /// the window closes follows in the next one.
+    #[schemars(range(min = 600, max = 604_800))]
+    pub duration_seconds: i64,
 }
 
 pub(crate) fn default_time_zone() -> String {

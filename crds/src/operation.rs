@@ -151,7 +151,7 @@ impl OperationKind {
     }
 }
 
-/// Where an operation stands; derived from its conditions, for the table.
+/// Where an operation stands. Its conditions say the same, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum OperationPhase {
     /// Not begun; the message says what it waits for.

@@ -177,7 +177,6 @@ reasons! {
     MemberAdded: "A member joined as a learner." => "Nothing.",
     MemberPromoted: "A learner became a voter." => "Nothing.",
     MemberRemoved: "A member was removed from the cluster." => "Nothing.",
-    LeaderMoved: "Leadership was handed over." => "Nothing.",
     LeaderChanged: "Another member leads." => "Nothing.",
     PodRestarted: "A pod was deleted so that it starts again." => "Nothing.",
     VolumeQuarantined: "A volume was taken out of the cluster and kept." => "Delete it when its data is not needed.",

@@ -153,16 +153,15 @@ impl Cluster {
         {
             return Ok(Some(format!("its members are {:?}", status.members)));
         }
-        for name in self.pod_names() {
-            if !is_ready(&self.pods.get(&name).await?) {
-                return Ok(Some(format!("pod {name} is not ready")));
-            }
-        }
         let labels = ListParams::default().labels(&format!("kvnode.io/cluster={}", self.name));
-        let pods: Vec<String> =
-            self.pods.list(&labels).await?.items.iter().map(ResourceExt::name_any).collect();
-        let members = pods.iter().filter(|name| is_ordinal_of(name, &self.name)).count();
-        Ok((members != usize::from(self.replicas)).then(|| format!("its pods are {pods:?}")))
+        let mut pods = self.pods.list(&labels).await?.items;
+        pods.retain(|pod| is_ordinal_of(&pod.name_any(), &self.name));
+        if let Some(pod) = pods.iter().find(|pod| !is_ready(pod)) {
+            return Ok(Some(format!("pod {} is not ready", pod.name_any())));
+        }
+        let mut names: Vec<String> = pods.iter().map(ResourceExt::name_any).collect();
+        names.sort();
+        Ok((names != self.pod_names()).then(|| format!("its pods are {names:?}")))
     }
 
     /// The pods' names, by ordinal.

@@ -57,6 +57,12 @@ pub async fn install_with_next_member(context: &str) -> Result<()> {
     install_release(context, RELEASE, NAMESPACE, NEXT_MEMBER_IMAGE, &[]).await
 }
 
+/// Like [`install_again`], with the policy that keeps clusters from being taken apart by mistake.
+pub async fn install_with_protection(context: &str) -> Result<()> {
+    let protects = "admissionPolicy.protectMembers=true";
+    install_release(context, RELEASE, NAMESPACE, MEMBER_IMAGE, &[protects]).await
+}
+
 /// Like [`install_again`], for one namespace only.
 pub async fn install_limited(context: &str, watched: &str) -> Result<()> {
     let watch = format!("watchNamespaces={{{watched}}}");

@@ -38,8 +38,8 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// Runs one promise in a fresh namespace, side by side with others. Afterwards the namespace goes, volumes included;
-    /// on failure it is described on standard error first.
+    /// Runs one promise in a fresh namespace, side by side with others. On failure the namespace is described on standard error.
+    /// Then it is deleted, volumes included, which goes on while others run. `make test` checks in the end that all are gone.
     pub fn run<F>(name: &str, body: F)
     where
         F: AsyncFnOnce(&Scenario) -> Result<()>,
@@ -72,7 +72,7 @@ impl Scenario {
             if outcome.is_err() {
                 scenario.describe().await;
             }
-            scenario.close().await?;
+            scenario.delete().await?;
             outcome
         });
         if let Err(error) = outcome {
@@ -92,7 +92,8 @@ impl Scenario {
         let client = Client::try_from(config).context("make a Kubernetes client")?;
         let namespace = format!("e2e-{}", name.replace('_', "-"));
         let scenario = Self { client, context, namespace };
-        scenario.close().await.context("remove what an earlier run left")?;
+        scenario.delete().await?;
+        scenario.gone().await.context("remove what an earlier run left")?;
         let metadata = ObjectMeta { name: Some(scenario.namespace.clone()), ..Default::default() };
         let object = Namespace { metadata, ..Default::default() };
         scenario
@@ -171,7 +172,8 @@ impl Scenario {
         }
     }
 
-    async fn close(&self) -> Result<()> {
+    /// Has Kubernetes delete the namespace, if it is there.
+    async fn delete(&self) -> Result<()> {
         if self.namespaces().get_opt(&self.namespace).await?.is_none() {
             return Ok(());
         }
@@ -179,6 +181,10 @@ impl Scenario {
         let claims: Api<PersistentVolumeClaim> = self.api();
         claims.delete_collection(&DeleteParams::default(), &ListParams::default()).await?;
         self.namespaces().delete(&self.namespace, &DeleteParams::default()).await?;
+        Ok(())
+    }
+
+    async fn gone(&self) -> Result<()> {
         until("the namespace to go", NAMESPACE_GONE_LIMIT, async || {
             Ok(match self.namespaces().get_opt(&self.namespace).await? {
                 None => Seen::Done(()),

@@ -29,6 +29,9 @@ const WRITES_LIMIT: Duration = Duration::from_secs(60);
 /// between.
 const STEADY: Duration = Duration::from_secs(5);
 
+/// With the default election timeout of a second, others lead within two; the rest is a slow machine.
+const GAP_MAX: Duration = Duration::from_secs(10);
+
 /// A cluster under a writer.
 pub struct Trial<'a> {
     /// Where it takes place.
@@ -149,6 +152,14 @@ impl<'a> Trial<'a> {
         let violations = &outcome.report.violations;
         ensure!(violations.is_empty(), "the answers contradict each other:\n{}", violations.join("\n"));
         Ok(outcome)
+    }
+}
+
+impl Outcome {
+    /// Fails if clients had to wait for longer than an election takes.
+    pub fn kept_serving(&self) -> Result<()> {
+        ensure!(self.longest_gap < GAP_MAX, "no write was acknowledged for {:?}", self.longest_gap);
+        Ok(())
     }
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the files of a release into target/dist, for amd64 and arm64, from the commit that is checked out: images, the chart, one
-# manifest, programs, the kubectl plugin for krew, and what says where all of it comes from. CHECK=1 builds everything twice, in
-# different folders, and compares.
+# manifest, a bundle for OpenShift, programs, the kubectl plugin for krew, and what says where all of it comes from. CHECK=1 builds
+# everything twice, in different folders, and compares.
 # Never: publishes a file, and never takes a change that is not committed.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
@@ -34,6 +34,8 @@ compile() {
   export CFLAGS="-ffile-prefix-map=$source=/kvnode -ffile-prefix-map=$cargo=/cargo"
   export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
   export CARGO_TARGET_DIR=$source/target CARGO_INCREMENTAL=0 CARGO_PROFILE_RELEASE_STRIP=debuginfo
+  # Programs tell it with their version.
+  export KVNODE_COMMIT=$COMMIT
   cd "$source"
   for machine in "${MACHINES[@]}"; do
     cargo auditable build --release --locked --target "$machine-unknown-linux-gnu" "${PROGRAMS[@]/#/--package=}"
@@ -71,6 +73,13 @@ image: { digest: "$operator" }
 memberImage: { digest: "$kvnode" }
 END
   "$source/kind/release/manifest.sh" --values "$into/images.yaml" >"$into/install.yaml"
+}
+
+# The same for the Operator Lifecycle Manager, in the folders in which catalogues keep it.
+write_bundle() {
+  local source=$1 into=$2
+  "$source/kind/release/bundle.sh" "$source/bundle" --values "$into/images.yaml"
+  pack "$source/bundle" | gzip -n >"$into/olm-bundle-$VERSION.tar.gz"
 }
 
 # The plugin's archives and their manifest for krew.
@@ -155,6 +164,7 @@ build() {
     archive "$source" "$architecture" kvnode "$into/kvnode-$VERSION-linux-$architecture.tar.gz"
   done
   quiet "chart and images" write_chart "$source" "$into"
+  write_bundle "$source" "$into"
   write_plugin "$source" "$into"
   quiet "bills of materials" write_boms "$source" "$into"
   write_vex "$source" "$into"

@@ -10,6 +10,7 @@ use std::time::Duration;
 use crds::conditions::ConditionType;
 use crds::progress::OperationType;
 
+use crate::lease::Leadership;
 use crate::metrics::{BackupFigures, MemberCounts, Metrics};
 
 mod argocd;
@@ -42,11 +43,12 @@ fn is_current(page: &str, wanted: &str) {
 /// The exposition with every family present.
 fn exposition() -> String {
     let metrics = Metrics::new();
+    metrics.pass_waited("EtcdCluster", Duration::ZERO);
     metrics.pass_began("EtcdCluster");
     metrics.pass_done("EtcdCluster", Duration::ZERO);
     metrics.pass_failed("EtcdCluster", "Member", Duration::ZERO);
     metrics.watch_failed("Pod");
-    metrics.leading();
+    metrics.leading(Leadership::fixed(true));
     metrics.api_write("PATCH", "pods");
     metrics.conditions("db", "core", ConditionType::ALL.iter().map(|type_| (type_.as_str(), "True")));
     metrics.members("db", "core", MemberCounts::default());

@@ -1,7 +1,6 @@
 //! Health and metrics over plain HTTP/1.1. Any pod may ask, so a connection is for one request, few are open at once, and
 //! none for long. Never: anything that needs authentication, or that changes something.
 
-use std::collections::VecDeque;
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -16,11 +15,11 @@ use axum::serve::Listener;
 use hyper::server::conn::http1;
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
+use kvnode_net::Newest;
 use socket2::{Domain, Protocol, Socket, Type};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
-use tokio::task::AbortHandle;
 
 use crate::limits;
 use crate::metrics::Metrics;
@@ -33,12 +32,7 @@ const BACKLOG: i32 = 128;
 pub enum HttpError {
     /// The address cannot be listened on.
     #[error("listening on {address} failed: {source}; choose another address or port")]
-    Listen {
-        /// The address asked for.
-        address: SocketAddr,
-        /// What the system said.
-        source: std::io::Error,
-    },
+    Listen { address: SocketAddr, source: std::io::Error },
 }
 
 /// Whether this process does its work: a replica without the lease does so by waiting.
@@ -70,11 +64,12 @@ struct Shared {
 /// Serves for as long as the process runs.
 pub async fn serve(mut listener: TcpListener, metrics: Arc<Metrics>, readiness: Readiness) {
     let router = router(metrics, readiness);
-    let mut observers = Observers::default();
+    // A probe is heard, whatever else is open.
+    let mut observers = Newest::of(limits::OBSERVERS);
     loop {
         let (io, remote) = Listener::accept(&mut listener).await;
         let observer = tokio::spawn(answer(io, router.clone()));
-        observers.admit(remote.ip().to_canonical(), observer.abort_handle());
+        observers.admit(Some(remote.ip().to_canonical()), observer.abort_handle());
     }
 }
 
@@ -84,31 +79,6 @@ async fn answer(io: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, router
     http.keep_alive(false);
     let connection = http.serve_connection(TokioIo::new(io), TowerToHyperService::new(router));
     let _ended = tokio::time::timeout(limits::OBSERVER_DEADLINE, connection).await;
-}
-
-/// The open connections with their addresses, the oldest first. A new one beyond the most there may be ends the oldest of the
-/// address that has the most: a probe is heard, whatever else is open, and a program that connects without end ends no probe.
-#[derive(Default)]
-struct Observers(VecDeque<(IpAddr, AbortHandle)>);
-
-impl Observers {
-    fn admit(&mut self, from: IpAddr, observer: AbortHandle) {
-        self.0.retain(|(_, open)| !open.is_finished());
-        if self.0.len() >= limits::OBSERVERS
-            && let Some((_, oldest)) = self.one_too_many(from).and_then(|at| self.0.remove(at))
-        {
-            oldest.abort();
-        }
-        self.0.push_back((from, observer));
-    }
-
-    fn one_too_many(&self, from: IpAddr) -> Option<usize> {
-        let count = |address: IpAddr| {
-            self.0.iter().filter(|(other, _)| *other == address).count() + usize::from(address == from)
-        };
-        let most = self.0.iter().map(|(address, _)| count(*address)).max();
-        self.0.iter().position(|(address, _)| Some(count(*address)) == most)
-    }
 }
 
 /// Listens for [`serve`]. All addresses means IPv4's too, whatever the system's default for IPv6 sockets is; and IPv4's alone
@@ -210,7 +180,7 @@ mod tests {
         let (status, text) = get(&router, "/metrics").await;
         assert_eq!(status, StatusCode::OK);
         assert!(
-            text.contains(concat!("kvnode_operator_build_info{version=\"", env!("CARGO_PKG_VERSION"), "\"}")),
+            text.contains(concat!("kvnode_operator_build_info{version=\"", env!("CARGO_PKG_VERSION"), "\",")),
             "{text}"
         );
     }
@@ -236,22 +206,5 @@ mod tests {
             assert_eq!(answer_to(silent).await, "");
             assert_eq!(begun.elapsed().as_secs(), limits::OBSERVER_DEADLINE.as_secs());
         }
-    }
-
-    #[tokio::test]
-    async fn a_probe_is_heard_whatever_else_is_open() {
-        let mut observers = Observers::default();
-        let mut admit = |from: [u8; 4]| {
-            let silent = tokio::spawn(std::future::pending::<()>());
-            observers.admit(from.into(), silent.abort_handle());
-            silent
-        };
-        let probe = admit([10, 0, 0, 1]);
-        let others: Vec<_> = (0..2 * limits::OBSERVERS).map(|_| admit([10, 0, 0, 2])).collect();
-        let last = admit([10, 0, 0, 1]);
-        tokio::task::yield_now().await;
-        assert!(!probe.is_finished() && !last.is_finished());
-        let open: Vec<_> = others.iter().map(|task| !task.is_finished()).collect();
-        assert_eq!((open[0], open.iter().filter(|open| **open).count()), (false, limits::OBSERVERS - 2));
     }
 }

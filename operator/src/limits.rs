@@ -40,9 +40,6 @@ pub const CONNECTION_IDLE: Duration = Duration::from_secs(300);
 pub const CONNECTIONS_MAX: usize = 8192;
 /// Members probed at once per cluster; the API allows fewer members than this.
 pub const PROBES_AT_ONCE: usize = 16;
-/// Members that the API allows, and a learner on which an image is tried; so the volume claims that may hold data of a cluster
-/// although they lack its label.
-pub const MEMBERS_MAX: u32 = 8;
 
 /// How long the Kubernetes API may say nothing on a connection that waits for an answer. The longest silence without a fault is
 /// that of a watch, which the API server ends after 290 s.
@@ -60,8 +57,8 @@ pub const SLOW_PASSES_OF_A_NAMESPACE: usize = SLOW_PASSES - 2;
 /// Seconds that clusters wait for the update of one in another namespace: seven members that each load some gigabytes and catch up
 /// are done in half of it, and the chart's alert about work that is stuck fires then.
 pub const UPDATE_TURN_SECONDS: i64 = 1800;
-/// When to look again at a cluster that found no such pass left.
-pub const SLOW_PASS_RETRY: Duration = Duration::from_secs(2);
+/// When to look again at an object that had no pass, since its cluster found no such one left, or the lease was not fresh.
+pub const PASS_RETRY: Duration = Duration::from_secs(2);
 /// Events of the same object that arrive within this time become one pass.
 pub const DEBOUNCE: Duration = Duration::from_millis(100);
 /// First wait after a failed pass; doubles up to [`BACKOFF_MAX`].
@@ -90,6 +87,11 @@ pub const KEPT_OBJECT_BYTES: usize = 256 * 1024;
 pub const KEPT_EVENT_BYTES: usize = 16 * 1024;
 /// Bytes of an identity record that is kept; a record has less than one kilobyte.
 pub const KEPT_RECORD_BYTES: usize = 8 * 1024;
+/// Bytes that the annotations under our prefix have on an object of others, or all its owners, where they are kept: a ticket with nine
+/// former members and eight of ours has four kilobytes, and an owner a quarter of one.
+pub const KEPT_METADATA_BYTES: usize = 16 * 1024;
+/// Bytes that a Certificate has as JSON where it is kept whole: 32 names from outside, each as long as a name may be, have a third.
+pub const KEPT_CERTIFICATE_BYTES: usize = 32 * 1024;
 /// Objects that a watch lists at once: each may have a mebibyte and more, of which little is kept. The operator holds such a page
 /// two to three times while it reads it.
 pub const WATCH_PAGE: u32 = 25;

@@ -4,6 +4,7 @@
 
 use std::collections::HashSet;
 use std::fmt::Error;
+use std::sync::OnceLock;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
@@ -15,6 +16,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
+
+use crate::lease::Leadership;
 
 type FloatGauge = Gauge<f64, AtomicU64>;
 
@@ -88,10 +91,12 @@ pub struct Metrics {
     registry: Registry,
     passes: Family<PassLabels, Counter>,
     errors: Family<ErrorLabels, Counter>,
+    waits: Family<Kind, Histogram, fn() -> Histogram>,
     durations: Family<Kind, Histogram, fn() -> Histogram>,
     active: Family<Kind, Gauge>,
     watch_errors: Family<WatchLabels, Counter>,
     leader: Gauge,
+    leadership: OnceLock<Leadership>,
     writes: Family<WriteLabels, Counter>,
     conditions: Family<ConditionLabels, Gauge>,
     members: Family<RoleLabels, Gauge>,
@@ -109,7 +114,6 @@ pub struct MemberCounts {
     pub healthy_voters: i64,
     /// Voters that do not.
     pub unhealthy_voters: i64,
-    /// Learners.
     pub learners: i64,
 }
 
@@ -142,10 +146,12 @@ impl Metrics {
             registry: Registry::with_prefix("kvnode_operator"),
             passes: Family::default(),
             errors: Family::default(),
+            waits: Family::new_with_constructor(pass_histogram as fn() -> Histogram),
             durations: Family::new_with_constructor(pass_histogram as fn() -> Histogram),
             active: Family::default(),
             watch_errors: Family::default(),
             leader: Gauge::default(),
+            leadership: OnceLock::new(),
             writes: Family::default(),
             conditions: Family::default(),
             members: Family::default(),
@@ -163,11 +169,19 @@ impl Metrics {
         let r = &mut self.registry;
         r.register(
             "build",
-            "Version of this operator, always 1",
-            Info::new([("version", env!("CARGO_PKG_VERSION"))]),
+            "Version of this operator, and the commit that a release was made from; always 1",
+            Info::new([
+                ("version", env!("CARGO_PKG_VERSION")),
+                ("commit", option_env!("KVNODE_COMMIT").unwrap_or_default()),
+            ]),
         );
         r.register("reconcile", "Passes over an object, by result", self.passes.clone());
         r.register("reconcile_errors", "Failed passes, by reason", self.errors.clone());
+        r.register(
+            "reconcile_wait_seconds",
+            "Time for which objects that were due waited for their pass",
+            self.waits.clone(),
+        );
         r.register("reconcile_duration_seconds", "Duration of passes", self.durations.clone());
         r.register("reconcile_active", "Passes under way", self.active.clone());
         r.register("watch_errors", "Failures of watches, by kind", self.watch_errors.clone());
@@ -200,6 +214,7 @@ impl Metrics {
 
     /// The exposition in OpenMetrics text.
     pub fn text(&self) -> Result<String, Error> {
+        self.leader.set(i64::from(self.leadership.get().is_some_and(Leadership::held)));
         let mut text = String::new();
         encode(&mut text, &self.registry)?;
         Ok(text)
@@ -218,6 +233,11 @@ impl Metrics {
         self.durations.get_or_create(&Kind { kind }).observe(took.as_secs_f64());
     }
 
+    /// An object of `kind` was due for this long, and has its turn now.
+    pub fn pass_waited(&self, kind: &'static str, waited: Duration) {
+        self.waits.get_or_create(&Kind { kind }).observe(waited.as_secs_f64());
+    }
+
     /// A pass over an object of `kind` begins.
     pub fn pass_began(&self, kind: &'static str) {
         self.active.get_or_create(&Kind { kind }).inc();
@@ -233,9 +253,10 @@ impl Metrics {
         self.watch_errors.get_or_create(&WatchLabels { kind: kind.to_owned() }).inc();
     }
 
-    /// This replica holds the lease from now on, until the process ends.
-    pub fn leading(&self) {
-        self.leader.set(1);
+    /// This replica leads from now on, whenever its lease is fresh.
+    pub fn leading(&self, leadership: Leadership) {
+        // A process leads once.
+        let _known_before = self.leadership.set(leadership);
     }
 
     /// A request that may change something goes to the Kubernetes API.
@@ -367,6 +388,17 @@ mod tests {
         assert!(metrics.text().unwrap().contains("cluster=\"core\""));
         metrics.forget("db", "core", &["Ready"], &["Roll"]);
         assert_eq!(metrics.text().unwrap(), at_rest);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_replica_that_cannot_renew_its_lease_is_not_shown_as_the_leader() {
+        let metrics = Metrics::new();
+        let leads = || metrics.text().unwrap().contains("kvnode_operator_leader 1\n");
+        assert!(!leads());
+        metrics.leading(Leadership::lasting(Duration::from_secs(10)));
+        assert!(leads());
+        tokio::time::advance(Duration::from_secs(10)).await;
+        assert!(!leads());
     }
 
     #[test]

@@ -87,7 +87,7 @@ async fn run(args: RunArgs) -> Result<(), RunError> {
     let timing = Timing::from_duration_seconds(seconds);
     let acquired = lease::acquire(client.clone(), &args.namespace, election, timing, &stop).await;
     let Some(held) = acquired else { return Ok(()) };
-    metrics.leading();
+    metrics.leading(held.leadership());
     readiness.not_ready();
     let shared = shared(&args, client, &held, metrics)?;
     lead(&args, shared, held, readiness, &page, &stop).await

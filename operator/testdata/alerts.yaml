@@ -2,16 +2,17 @@
 # An operator's series have its pod as a label, and alerts have not. Steps are minutes.
 rule_files: [../../charts/kvnode-operator/rules/kvnode.yaml]
 tests:
-- name: a replica that stands by does not lead
+- name: neither a replica that stands by leads nor an operator in another namespace
   input_series:
-  - { series: 'kvnode_operator_leader{pod="operator-0"}', values: '1x5 stale' }
-  - { series: 'kvnode_operator_leader{pod="operator-1"}', values: '0x30' }
+  - { series: 'kvnode_operator_leader{pod="operator-0", namespace="OPERATOR_NAMESPACE"}', values: '1x5 stale' }
+  - { series: 'kvnode_operator_leader{pod="operator-1", namespace="OPERATOR_NAMESPACE"}', values: '0x30' }
+  - { series: 'kvnode_operator_leader{pod="other-0", namespace="others"}', values: '1x30' }
   promql_expr_test:
   - { expr: 'ALERTS{alertname="KvnodeOperatorDown", alertstate="firing"}', eval_time: 15m }
   - expr: 'ALERTS{alertname="KvnodeOperatorDown", alertstate="firing"}'
     eval_time: 20m
     exp_samples:
-    - labels: 'ALERTS{alertname="KvnodeOperatorDown", alertstate="firing", severity="critical"}'
+    - labels: 'ALERTS{alertname="KvnodeOperatorDown", alertstate="firing", namespace="OPERATOR_NAMESPACE", severity="critical"}'
       value: 1
 - name: an object whose passes all end at their deadline is enough, and errors of former times are not
   interval: 2m
@@ -108,6 +109,18 @@ tests:
     eval_time: 20m
     exp_samples:
     - labels: 'ALERTS{alertname="KvnodeBackupUnhealthy", alertstate="firing", namespace="db", cluster="late", severity="warning"}'
+      value: 1
+- name: a cluster has no schedule for longer than it takes to think of one
+  interval: 4m
+  input_series:
+  - { series: 'kvnode_operator_cluster_condition{pod="operator-0", namespace="db", cluster="none", type="BackupHealthy", status="Unknown"}', values: '1x400' }
+  - { series: 'kvnode_operator_cluster_condition{pod="operator-0", namespace="db", cluster="new", type="BackupHealthy", status="Unknown"}', values: '1x150 0x250' }
+  promql_expr_test:
+  - { expr: 'ALERTS{alertname="KvnodeNoBackups", alertstate="firing"}', eval_time: 23h }
+  - expr: 'ALERTS{alertname="KvnodeNoBackups", alertstate="firing"}'
+    eval_time: 25h
+    exp_samples:
+    - labels: 'ALERTS{alertname="KvnodeNoBackups", alertstate="firing", namespace="db", cluster="none", severity="info"}'
       value: 1
 - name: certificates expire in two, ten and thirty days
   input_series:

@@ -29,6 +29,11 @@ rows:
     unit: cps
     query: sum by (kind, reason) (rate(kvnode_operator_reconcile_errors_total[$__rate_interval]))
     legend: "{{kind}}: {{reason}}"
+  - title: Wait for a pass (99 %)
+    description: Objects that are due wait for others. Seconds mean that many clusters do not answer, or that the operator lacks CPU.
+    unit: s
+    query: histogram_quantile(0.99, sum by (kind, le) (rate(kvnode_operator_reconcile_wait_seconds_bucket[$__rate_interval])))
+    legend: "{{kind}}"
   - title: Duration of passes (99 %)
     description: Some seconds mean that members do not answer. At a minute a pass is given up.
     unit: s

@@ -3,12 +3,14 @@ groups:
 - name: kvnode-operator
   rules:
   - alert: KvnodeOperatorDown
-    expr: absent(kvnode_operator_leader == 1)
+    # The operator of another release may lead in another namespace, and looks after other clusters.
+    expr: absent(kvnode_operator_leader{namespace="OPERATOR_NAMESPACE"} == 1)
     for: 10m
     labels:
       severity: critical
+      namespace: OPERATOR_NAMESPACE
     annotations:
-      summary: No kvnode operator leads.
+      summary: No kvnode operator leads in namespace {{ $labels.namespace }}.
       description: For ten minutes no replica of the operator has held the lease. Clusters keep serving, but nothing is repaired, rotated or backed up.
       runbook_url: RUNBOOK_URL#kvnodeoperatordown
   - alert: KvnodeReconcileErrors
@@ -86,6 +88,16 @@ groups:
       summary: Cluster {{ $labels.namespace }}/{{ $labels.cluster }} has no fresh backup.
       description: The newest backup of cluster {{ $labels.namespace }}/{{ $labels.cluster }} failed or is older than its schedule promises.
       runbook_url: RUNBOOK_URL#kvnodebackupunhealthy
+  - alert: KvnodeNoBackups
+    # Not every cluster needs any.
+    expr: max by (namespace, cluster) (kvnode_operator_cluster_condition{type="BackupHealthy",status="Unknown"}) == 1
+    for: 1d
+    labels:
+      severity: info
+    annotations:
+      summary: Cluster {{ $labels.namespace }}/{{ $labels.cluster }} is not backed up.
+      description: For a day no schedule has backed up cluster {{ $labels.namespace }}/{{ $labels.cluster }}. If its volumes are lost, so is its data.
+      runbook_url: RUNBOOK_URL#kvnodenobackups
   - alert: KvnodeCertificateExpiring
     expr: min by (namespace, cluster) (kvnode_operator_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
     for: 1h

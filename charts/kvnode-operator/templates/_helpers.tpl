@@ -41,11 +41,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 {{- end -}}
 
-{{- /* The metadata every object begins with: dict "root" $ "name" NAME ["labels" MAP] ["annotations" MAP] ["namespaced" false]. */ -}}
+{{- /* The metadata every object begins with: dict "root" $ "name" NAME ["labels" MAP] ["annotations" MAP] ["namespace" NAME | "namespaced" false]. */ -}}
 {{- define "kvnode-operator.metadata" -}}
 name: {{ .name }}
 {{- if ne (toString .namespaced) "false" }}
-namespace: {{ include "kvnode-operator.namespace" .root }}
+namespace: {{ default (include "kvnode-operator.namespace" .root) .namespace }}
 {{- end }}
 labels:
   {{- include "kvnode-operator.labels" .root | nindent 2 }}

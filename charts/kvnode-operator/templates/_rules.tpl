@@ -103,7 +103,7 @@ test compares the rules with operator/src/controller/rights.rs, another one writ
 - apiGroups: [kvnode.io]
   resources: [etcdbackups, etcdusers]
   verbs: [list, watch, patch]
-# A namespace is read (get), to tell one that is being deleted from one where a right lacks for another reason.
+# A namespace is read (get): in one that is being deleted nothing more is made, and nothing is held up.
 - apiGroups: [""]
   resources: [namespaces]
   verbs: [get]

@@ -6,5 +6,6 @@ metadata:
 spec:
   {{- /* Not rendered as templates: the rules' own {{ $labels }} are Prometheus's. */}}
   {{- $rules := .Files.Get "rules/kvnode.yaml" | replace "RUNBOOK_URL" .Values.metrics.rules.runbookUrl }}
+  {{- $rules = replace "OPERATOR_NAMESPACE" (include "kvnode-operator.namespace" .) $rules }}
   {{- $rules | nindent 2 }}
 {{- end }}

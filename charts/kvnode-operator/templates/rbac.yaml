@@ -52,20 +52,14 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ $name }}
-  namespace: {{ $namespace }}
-  labels:
-    {{- include "kvnode-operator.labels" $ | nindent 4 }}
+  {{- include "kvnode-operator.metadata" (dict "root" $ "name" $name "namespace" $namespace) | nindent 2 }}
 rules:
 {{ include "kvnode-operator.namespacedRules" $ }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ $name }}
-  namespace: {{ $namespace }}
-  labels:
-    {{- include "kvnode-operator.labels" $ | nindent 4 }}
+  {{- include "kvnode-operator.metadata" (dict "root" $ "name" $name "namespace" $namespace) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

@@ -1,5 +1,5 @@
-# Clusters that others depend on: a second operator on another node stands by, and Prometheus and Grafana watch. The monitors and
-# the alerts need the Prometheus operator.
+# Clusters that others depend on: a second operator on another node stands by, the volumes of members cannot be deleted by mistake,
+# and Prometheus and Grafana watch. The monitors and the alerts need the Prometheus operator.
 replicaCount: 2
 podDisruptionBudget:
   enabled: true
@@ -10,6 +10,8 @@ topologySpreadConstraints:
     labelSelector:
       matchLabels:
         app.kubernetes.io/name: kvnode-operator
+admissionPolicy:
+  protectMembers: true
 metrics:
   serviceMonitor:
     enabled: true

@@ -16,7 +16,7 @@ fn object(kind: &str, name: &str, spec: &Value) -> Value {
 }
 
 /// Messages of the rules that refuse `new` (as a change of `old`, if given).
-fn refusals(kind: &str, name: &str, new: &Value, old: Option<&Value>) -> Vec<String> {
+pub fn refusals(kind: &str, name: &str, new: &Value, old: Option<&Value>) -> Vec<String> {
     let old = old.map(|spec| object(kind, name, spec));
     match Validator::new().validate(&schema(kind), &object(kind, name, new), old.as_ref()) {
         Ok(()) => Vec::new(),

@@ -108,6 +108,25 @@ fn undescribed(path: &str, schema: &Value) {
 }
 
 #[test]
+fn kubectl_explains_what_values_mean_and_what_is_the_default() {
+    let explained = |kind: &str, field: &str| {
+        let crd = crds::all().into_iter().find(|crd| crd.spec.names.kind == kind).unwrap();
+        let schema = serde_json::to_value(crd.spec.versions[0].schema.as_ref().unwrap()).unwrap();
+        let field = schema.pointer(&format!("/openAPIV3Schema/properties/spec/properties/{field}")).unwrap();
+        field["description"].as_str().unwrap().to_owned()
+    };
+    for (kind, field, words) in [
+        ("EtcdOperation", "type", "\nMoveLeader: Hands leadership to another member."),
+        ("EtcdCluster", "replicas", "\nDefault: 3."),
+        // It may be left out: then the generated definition would tell of the type alone.
+        ("EtcdCluster", "updatePolicy", "Default: Manual.\nManual: They go on"),
+    ] {
+        let found = explained(kind, field);
+        assert!(found.contains(words), "{kind}.spec.{field}: {found}");
+    }
+}
+
+#[test]
 fn the_smallest_cluster_shows_its_defaults() {
     let spec: crds::EtcdClusterSpec = serde_json::from_str("{}").unwrap();
     let shown = serde_json::to_value(&spec).unwrap();

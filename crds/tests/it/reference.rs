@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::fs;
 
+use crds::explain::{defined, told, values};
 use crds::store::BackupStore;
 use crds::{
     EtcdBackup, EtcdBackupSchedule, EtcdBackupScheduleSpec, EtcdBackupScheduleStatus, EtcdBackupSpec,
@@ -10,7 +11,7 @@ use crds::{
     EtcdOperationStatus, EtcdUser, EtcdUserSpec, EtcdUserStatus, PodTemplatePatch,
 };
 use kube::CustomResourceExt;
-use schemars::{JsonSchema, SchemaGenerator};
+use schemars::JsonSchema;
 use serde_json::Value;
 
 const HEAD: &str = "\
@@ -27,22 +28,6 @@ const SHARED: [(&str, &str); 4] = [
     ("jobTemplates", "Pod templates"),
     ("podTemplate", "Pod templates"),
 ];
-
-/// A schema without the choice of null, and the name of its definition if it has one.
-fn defined<'a>(root: &'a Value, schema: &'a Value) -> (&'a str, &'a Value) {
-    let mut choices = schema["anyOf"].as_array().into_iter().flatten();
-    let schema = choices.find(|choice| choice["type"] != "null").unwrap_or(schema);
-    match schema["$ref"].as_str().and_then(|path| path.strip_prefix("#/$defs/")) {
-        Some(name) => (name, &root["$defs"][name]),
-        None => ("", schema),
-    }
-}
-
-/// The values of an enum, each with its meaning.
-fn values(schema: &Value) -> Vec<(&str, &str)> {
-    let choices = schema["oneOf"].as_array().into_iter().flatten();
-    choices.filter_map(|choice| Some((choice["const"].as_str()?, choice["description"].as_str()?))).collect()
-}
 
 /// True for `{name: ...}`, which refers to an object of the same namespace.
 fn is_reference(schema: &Value) -> bool {
@@ -106,7 +91,7 @@ fn rows(page: &mut String, root: &Value, object: &Value, above: &str) {
 
 /// The fields of a type.
 fn table<T: JsonSchema>(page: &mut String) {
-    let root = SchemaGenerator::default().into_root_schema_for::<T>().to_value();
+    let root = told::<T>();
     page.push_str("\n| field | type | default | meaning |\n|---|---|---|---|\n");
     rows(page, &root, &root, "");
 }

@@ -19,13 +19,18 @@ const INDEX: &str = "operator/docs/README.md";
 const PROOFS: &str = "operator/docs/failure-modes.md";
 
 /// Names that other programs and projects gave, and that stand in documents alone.
-const OF_OTHERS: [&str; 29] = [
+const OF_OTHERS: [&str; 34] = [
+    "AbortMultipartUpload",
     "ConfigMaps",
     "CoreDNS",
+    "DeleteObject",
     "GOOGLE_BASE_URL",
+    "GetObject",
+    "ListBucket",
     "MinIO",
     "NO_PROXY",
     "PostgreSQL",
+    "PutObject",
     "TestAuth",
     "TestGrpc",
     "TestWatchDelay",
@@ -261,6 +266,29 @@ fn files_and_make_targets_in_documents_exist() {
         offences.extend(unknown.map(|target| format!("{document}: make {target}")));
     }
     report("files and targets of make in documents exist", offences);
+}
+
+#[test]
+fn errors_in_documents_are_those_that_members_give() {
+    let members: String =
+        rust_files().filter(|(name, _)| name.starts_with("kvnode/")).map(|(_, text)| text).collect();
+    let mut offences = Vec::new();
+    for (document, text) in documents() {
+        let errors = text.split('`').skip(1).step_by(2).filter(|code| code.starts_with("etcdserver: "));
+        let unknown = errors.filter(|error| !members.contains(&format!("\"{error}\"")));
+        offences.extend(unknown.map(|error| format!("{document}: {error}")));
+    }
+    report("errors of members in documents exist", offences);
+}
+
+#[test]
+fn annotations_in_documents_can_be_set_a_second_time() {
+    let mut offences = Vec::new();
+    for (document, text) in documents() {
+        let lines = text.lines().filter(|line| line.contains(" annotate ") && !line.contains("--overwrite"));
+        offences.extend(lines.map(|line| format!("{document}: {}", line.trim())));
+    }
+    report("kubectl changes an annotation with --overwrite only", offences);
 }
 
 #[test]

@@ -1,11 +1,5 @@
-use std::time::Duration;
-
-use anyhow::ensure;
 use e2e::{scenario::Scenario, trial::Trial};
 use kube::api::DeleteParams;
-
-/// With the default election timeout of a second, others lead within two; the rest is a slow machine.
-const GAP_MAX: Duration = Duration::from_secs(10);
 
 #[test]
 fn a_killed_leader_loses_no_acknowledged_write() {
@@ -16,8 +10,6 @@ fn a_killed_leader_loses_no_acknowledged_write() {
             trial.cluster.replace_pod(&leader, &DeleteParams::default().grace_period(0)).await?;
             trial.heals().await?;
         }
-        let outcome = trial.end().await?;
-        ensure!(outcome.longest_gap < GAP_MAX, "no write was acknowledged for {:?}", outcome.longest_gap);
-        Ok(())
+        trial.end().await?.kept_serving()
     });
 }

@@ -1,7 +1,11 @@
 use std::{env, fs, path::Path};
 
 use anyhow::{Context, Result, ensure};
-use e2e::{cluster::Cluster, command, scenario::Scenario};
+use e2e::{
+    cluster::{Cluster, HEAL_LIMIT},
+    command,
+    scenario::Scenario,
+};
 
 /// Runs `kubectl kvnode`. kubectl finds the plugin on PATH.
 async fn kvnode(cluster: &Cluster, args: &[&str]) -> Result<String> {
@@ -42,5 +46,19 @@ fn the_plugin_shows_a_cluster_reaches_its_data_and_reports_no_secret() {
             ensure!(!report.contains(secret), "the report has {secret}");
         }
         Ok(())
+    });
+}
+
+#[test]
+fn a_paused_cluster_changes_once_it_is_resumed() {
+    Scenario::run("paused", async |scenario| {
+        let mut cluster = Cluster::applied(scenario, "core", 1).await?;
+        kvnode(&cluster, &["pause", "core"]).await?;
+        cluster.scale(3).await?;
+        // The operator has seen what is asked for.
+        cluster.wait_condition("Ready", "False", HEAL_LIMIT).await?;
+        ensure!(cluster.pods.get_opt("core-1").await?.is_none(), "it grows although it is paused");
+        kvnode(&cluster, &["resume", "core"]).await?;
+        cluster.wait_ready(HEAL_LIMIT).await
     });
 }

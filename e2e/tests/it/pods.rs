@@ -1,5 +1,11 @@
 use anyhow::ensure;
-use e2e::{fault, scenario::Scenario, trial::Trial};
+use e2e::{
+    cluster::HEAL_LIMIT,
+    fault,
+    scenario::Scenario,
+    trial::Trial,
+    wait::{Seen, until},
+};
 use kube::api::DeleteParams;
 
 #[test]
@@ -40,5 +46,29 @@ fn all_pods_at_once_come_back_with_everything() {
         ensure!(trial.cluster.identities().await? == ids, "a member is another one now");
         trial.end().await?;
         Ok(())
+    });
+}
+
+/// What a kubelet writes when its machine shuts down. Such a pod never runs again.
+const ENDED: &str = r#"{"status":{"phase":"Failed","reason":"Terminated"}}"#;
+
+#[test]
+fn a_pod_that_ended_with_its_machine_is_made_anew() {
+    Scenario::run("pod_ended", async |scenario| {
+        let mut trial = Trial::begin(scenario, 3).await?;
+        let ids = trial.cluster.identities().await?;
+        let before = trial.cluster.pod_uid("core-1").await?;
+        let end = ["patch", "pod", "core-1", "--subresource=status", "--type=merge", "-p", ENDED];
+        scenario.kubectl(&end).await?;
+        until("core-1 to have another pod", HEAL_LIMIT, async || {
+            Ok(match trial.cluster.pod_uid("core-1").await? != before {
+                true => Seen::Done(()),
+                false => Seen::NotYet("it is the one that ended".to_owned()),
+            })
+        })
+        .await?;
+        trial.heals().await?;
+        ensure!(trial.cluster.identities().await? == ids, "a member is another one now");
+        trial.end().await?.kept_serving()
     });
 }

@@ -38,8 +38,7 @@ fn options_resources_and_images_are_rolled_out_under_writes() {
         rolls(&mut trial, r#"{"resources":{"requests":{"cpu":"120m","memory":"200Mi"}}}"#).await?;
         let next = operator::image_named(operator::NEXT_MEMBER_IMAGE)?;
         rolls(&mut trial, &format!("{{\"image\":\"{next}\"}}")).await?;
-        trial.end().await?;
-        Ok(())
+        trial.end().await?.kept_serving()
     });
 }
 
@@ -74,7 +73,6 @@ fn operations_are_carried_out_under_writes() {
             trial.heals().await?;
         }
         ensure!(trial.cluster.identities().await? == ids, "an operation replaced a member");
-        trial.end().await?;
-        Ok(())
+        trial.end().await?.kept_serving()
     });
 }

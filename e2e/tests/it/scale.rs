@@ -9,7 +9,6 @@ fn from_one_to_three_to_five_and_back_under_writes() {
             trial.heals().await?;
             trial.check().await?;
         }
-        trial.end().await?;
-        Ok(())
+        trial.end().await?.kept_serving()
     });
 }

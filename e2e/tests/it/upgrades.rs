@@ -15,8 +15,8 @@ use kvnode_proto::etcdserverpb::StatusRequest;
 use crate::{backup::schedule, rolls::rolls};
 
 /// A window that opens for ten minutes in four years, and one that is always open.
-const CLOSED: &str = r#"[{"schedule":"0 0 29 2 *","durationMinutes":10}]"#;
-const OPEN: &str = r#"[{"schedule":"* * * * *","durationMinutes":10}]"#;
+const CLOSED: &str = r#"[{"schedule":"0 0 29 2 *","durationSeconds":600}]"#;
+const OPEN: &str = r#"[{"schedule":"* * * * *","durationSeconds":600}]"#;
 
 #[test]
 fn a_new_image_waits_for_its_maintenance_window_and_for_a_backup() {

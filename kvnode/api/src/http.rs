@@ -76,27 +76,33 @@ enum Endpoint {
     Checks(&'static str, &'static [Check]),
 }
 
+/// Every path with the one port that answers it, where it is not for both. Each check of `/livez` and `/readyz` has a path below
+/// theirs, besides.
+const PATHS: &[(&str, Option<Port>, Endpoint)] = &[
+    ("/health", None, Endpoint::Health),
+    ("/livez", None, Endpoint::Checks("livez", LIVEZ)),
+    ("/readyz", None, Endpoint::Checks("readyz", READYZ)),
+    ("/metrics", None, Endpoint::Metrics),
+    (REPORT_PATH, Some(Port::Observation), Endpoint::Report),
+    ("/version", Some(Port::Client), Endpoint::Version),
+    ("/debug/vars", Some(Port::Client), Endpoint::Variables),
+    ("/debug/pprof/", Some(Port::Client), Endpoint::Profile(profile::Kind::Index)),
+    ("/debug/pprof/profile", Some(Port::Client), Endpoint::Profile(profile::Kind::Cpu)),
+    ("/debug/pprof/heap", Some(Port::Client), Endpoint::Profile(profile::Kind::Heap)),
+];
+
 impl Endpoint {
     fn of(path: &str, port: Port) -> Option<Self> {
-        match (path, port) {
-            ("/health", _) => Some(Self::Health),
-            ("/metrics", _) => Some(Self::Metrics),
-            ("/livez", _) => Some(Self::Checks("livez", LIVEZ)),
-            ("/readyz", _) => Some(Self::Checks("readyz", READYZ)),
-            (REPORT_PATH, Port::Observation) => Some(Self::Report),
-            ("/version", Port::Client) => Some(Self::Version),
-            ("/debug/vars", Port::Client) => Some(Self::Variables),
-            _ => {
-                let one = |prefix: &str, kind, checks: &'static [Check]| {
-                    let name = path.strip_prefix(prefix)?;
-                    let at = checks.iter().position(|check| check.name() == name)?;
-                    Some(Self::Checks(kind, &checks[at..=at]))
-                };
-                let check = one("/livez/", "livez", LIVEZ).or_else(|| one("/readyz/", "readyz", READYZ));
-                let profile = profile::Kind::of(path).filter(|_| port == Port::Client);
-                check.or(profile.map(Self::Profile))
-            }
+        let mut here = PATHS.iter().filter(|(_, only, _)| only.is_none_or(|only| only == port));
+        if let Some((.., endpoint)) = here.find(|(known, ..)| *known == path) {
+            return Some(*endpoint);
         }
+        let one = |prefix: &str, kind, checks: &'static [Check]| {
+            let name = path.strip_prefix(prefix)?;
+            let at = checks.iter().position(|check| check.name() == name)?;
+            Some(Self::Checks(kind, &checks[at..=at]))
+        };
+        one("/livez/", "livez", LIVEZ).or_else(|| one("/readyz/", "readyz", READYZ))
     }
 }
 
@@ -105,6 +111,11 @@ impl Endpoints {
     #[must_use]
     pub fn new(health: Arc<Health>, metrics: Arc<Metrics>, timeout: Duration) -> Self {
         Self { health, metrics, timeout, profiler: None }
+    }
+
+    /// Every path that one of the ports answers.
+    pub fn paths() -> impl Iterator<Item = &'static str> {
+        PATHS.iter().map(|(path, ..)| *path)
     }
 
     /// Serves profiles to clients, too.

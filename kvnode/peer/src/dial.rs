@@ -73,9 +73,7 @@ impl Dialer {
         path: &str,
         limit: Duration,
     ) -> Result<(http::response::Parts, Bytes), CallError> {
-        let malformed = |e: http::Error| CallError::Answer { url: url.to_owned(), why: e.to_string() };
-        let request = Request::get(path).body(full("")).map_err(malformed)?;
-        self.call(url, request, limit).await
+        self.call(url, question(url, path)?, limit).await
     }
 
     /// Sends a request whose URI is the path, and waits for the head of the answer.
@@ -168,6 +166,17 @@ impl Connection {
 pub(super) struct Line(Option<Connection>);
 
 impl Line {
+    /// As [`Dialer::get`].
+    pub(super) async fn get(
+        &mut self,
+        dialer: &Dialer,
+        url: &str,
+        path: &str,
+        limit: Duration,
+    ) -> Result<(http::response::Parts, Bytes), CallError> {
+        self.call(dialer, url, question(url, path)?, limit).await
+    }
+
     /// As [`Dialer::call`].
     pub(super) async fn call(
         &mut self,
@@ -211,6 +220,12 @@ async fn exchange(
     let mut fresh = dialer.open(url).await?;
     let answer = fresh.send(request).await?;
     Ok((fresh, answer))
+}
+
+/// A request for what is at a path.
+fn question(url: &str, path: &str) -> Result<Request<Body>, CallError> {
+    let malformed = |e: http::Error| CallError::Answer { url: url.to_owned(), why: e.to_string() };
+    Request::get(path).body(full("")).map_err(malformed)
 }
 
 async fn read_answer(

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use http::{HeaderMap, Method, Request, Response, StatusCode, header};
+use http::{HeaderMap, Request, Response, StatusCode, header};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use kvnode_member::{Credentials, LocalMember, MemberError, Refused};
@@ -85,37 +85,47 @@ pub(super) async fn answer(peers: &Arc<Peers>, request: Request<Incoming>) -> Re
     response
 }
 
+/// Every path of the port, behind the only method that it takes; an empty one is any. A path that ends with a slash stands for
+/// all below it.
+pub const ROUTES: &[(&str, &str)] = &[
+    ("POST", "/raft"),
+    ("POST", "/raft/snapshot"),
+    ("", "/raft/probing"),
+    ("GET", "/raft/stream/"),
+    ("GET", "/members"),
+    ("GET", "/members/hashkv"),
+    ("POST", "/members/promote/"),
+    ("", "/version"),
+    ("GET", "/downgrade/enabled"),
+    ("POST", "/leases"),
+    ("POST", "/leases/internal"),
+];
+
 async fn route(peers: &Arc<Peers>, request: Request<Incoming>) -> Answer {
     let path = request.uri().path().to_owned();
-    match path.as_str() {
-        "/raft" => pipeline(peers, allow(request, &Method::POST)?).await,
-        "/raft/snapshot" => receive_snapshot(peers, allow(request, &Method::POST)?).await,
+    let not_found = || HttpError::new(StatusCode::NOT_FOUND, "404 page not found");
+    let leads_to = |route: &str| if route.ends_with('/') { path.starts_with(route) } else { path == route };
+    let (method, route) = ROUTES.iter().find(|(_, route)| leads_to(route)).ok_or_else(not_found)?;
+    if !method.is_empty() && request.method() != method {
+        return Err(HttpError::new(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed"));
+    }
+    let below = path.strip_prefix(*route).unwrap_or_default();
+    match *route {
+        "/raft" => pipeline(peers, request).await,
+        "/raft/snapshot" => receive_snapshot(peers, request).await,
         "/raft/probing" => {
             let now = jiff::Timestamp::now();
             json(format!("{{\"OK\":true,\"Now\":\"{now}\"}}\n"))
         }
-        "/members" => {
-            allow(request, &Method::GET)?;
-            json(members::encode_list(&peers.context().api.view().members()))
-        }
-        "/members/hashkv" => hash_kv(peers, allow(request, &Method::GET)?).await,
+        "/raft/stream/" => open_stream(peers, &request, below),
+        "/members" => json(members::encode_list(&peers.context().api.view().members())),
+        "/members/hashkv" => hash_kv(peers, request).await,
+        "/members/promote/" => promote(peers, request.headers(), below).await,
         "/version" => json(peers.context().api.version_json()),
-        "/downgrade/enabled" => {
-            allow(request, &Method::GET)?;
-            downgrade_enabled(peers).await
-        }
-        "/leases" => lease_keep_alive(peers, allow(request, &Method::POST)?).await,
-        "/leases/internal" => lease_time_to_live(peers, allow(request, &Method::POST)?).await,
-        _ => {
-            if let Some(id) = path.strip_prefix("/members/promote/") {
-                let request = allow(request, &Method::POST)?;
-                return promote(peers, request.headers(), id).await;
-            }
-            if let Some(rest) = path.strip_prefix("/raft/stream/") {
-                return open_stream(peers, &allow(request, &Method::GET)?, rest);
-            }
-            Err(HttpError::new(StatusCode::NOT_FOUND, "404 page not found"))
-        }
+        "/downgrade/enabled" => downgrade_enabled(peers).await,
+        "/leases" => lease_keep_alive(peers, request).await,
+        "/leases/internal" => lease_time_to_live(peers, request).await,
+        _ => Err(not_found()),
     }
 }
 
@@ -125,14 +135,6 @@ async fn downgrade_enabled(peers: &Peers) -> Answer {
         Err(error) => {
             Err(HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, format!("failed linearized read: {error}")))
         }
-    }
-}
-
-fn allow(request: Request<Incoming>, method: &Method) -> Result<Request<Incoming>, HttpError> {
-    if request.method() == method {
-        Ok(request)
-    } else {
-        Err(HttpError::new(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed"))
     }
 }
 

@@ -41,6 +41,7 @@ use headers::Local;
 use peer::Peer;
 
 pub use dial::{CallError, Dialer};
+pub use handlers::ROUTES;
 pub use members::fetch as fetch_members;
 pub use server::listen;
 

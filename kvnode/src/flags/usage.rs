@@ -25,10 +25,11 @@ pub const USAGE: &str = "Usage:
     Show all flags. Each can also be given as an environment variable: --data-dir as ETCD_DATA_DIR.
 ";
 
-/// What `--version` prints: etcd's lines, which tools parse, then kvnode's own.
+/// What `--version` prints: etcd's lines, which tools parse, then kvnode's own. A release is told its commit when it is compiled.
 pub fn version() -> String {
+    let commit = option_env!("KVNODE_COMMIT").unwrap_or("Not provided");
     format!(
-        "etcd Version: {ETCD_VERSION}\nGit SHA: Not provided (use ./build instead of go build)\nGo Version: none\n\
+        "etcd Version: {ETCD_VERSION}\nGit SHA: {commit}\nGo Version: none\n\
          Go OS/Arch: {}/{}\nkvnode Version: {}\n",
         std::env::consts::OS,
         go_arch(),

@@ -1,21 +1,30 @@
-//! Who gets in: every kind of certificate, with a token and without, against all methods and paths of the ports for clients
-//! and for peers, while authentication is on.
+//! Who gets in, and who may do what: every method and every path of a member, against every kind of client and peer.
 //!
-//! `testdata/credentials.txt` has a column for each caller. `foreign` has a certificate of an unknown authority, `server` one
-//! that is for servers alone, `peer` and `client` one of the other port's authority, `mallory` one with another name. `token`
-//! shows root's token and no certificate, `+ token` both. A dash is a connection that ended before anything was answered.
-//! `ok` is an answer; a number is the code of an error of gRPC, or a status of HTTP.
+//! The definitions say what is asked for: a method or a path that is added to a member is a line that `testdata/credentials.txt`
+//! lacks. `ok` is an answer of gRPC, and a number is the code of its error, or a status of HTTP. 9 and 5 mostly mean that what was
+//! asked for is not possible, and 7 and 403 that the caller may not. Each port has a column for each caller that it talks with:
 //!
-//! Each port is also asked for a path that it does not have. One that is missing in the lists below is as safe as that, since
-//! certificates come before paths. `UPDATE_RBAC` writes the file anew.
+//! - `kv` is another member, and `+ token` one that shows root's token besides.
+//! - `open` is alice, at a member without authentication. At all others it is on.
+//! - `mallory` has a certificate with the name of no user, `eve` is a user without a role, and `alice` one that may read and write the
+//!   keys from k to l. `token` is alice by a password, with a certificate that has no name.
+//! - `learner` is root by a password, at a learner.
+//!
+//! A port that is shut to a caller ends the connection before it answers anything. `foreign` has a certificate of an unknown
+//! authority, `server` one that is for servers alone, `peer` and `client` one of the other port's authority. `token alone` shows
+//! root's token and no certificate.
+//!
+//! `UPDATE_RBAC` writes the file anew.
 
-use std::{error::Error as _, fmt::Write as _, io, path::Path};
+use std::{error::Error as _, fmt::Write as _, io, path::PathBuf};
 
 use hyper_util::rt::TokioIo;
 use kvnode::flags::Config;
-use kvnode_api::ROUTES;
+use kvnode_api::{Endpoints, ROUTES, json};
 use kvnode_net::tls::{Connector, Side, TlsFiles};
-use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, SerialNumber, date_time_ymd};
+use kvnode_proto::etcdserverpb::{MemberAddRequest, cluster_client::ClusterClient};
+use prost_reflect::DescriptorPool;
+use rcgen::{CertificateParams, DistinguishedName, ExtendedKeyUsagePurpose, SerialNumber, date_time_ymd};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -24,7 +33,7 @@ use tokio::{
 use tonic::transport::{Channel, Endpoint};
 
 use crate::{
-    rbac::{FLAGS, Row, compare, prepare, rows, token},
+    rbac::{FLAGS, Row, compare, fill, prepare, rows, token},
     support::{
         Member, Options, block_on,
         certificates::{Authority, Files},
@@ -33,35 +42,41 @@ use crate::{
     },
 };
 
-/// What the port for clients answers beside calls and the gateway.
-const OF_CLIENTS: [&str; 7] = [
-    "GET /health",
-    "GET /livez",
-    "GET /readyz",
-    "GET /version",
-    "GET /metrics",
-    "GET /debug/vars",
-    "POST /raft",
-];
-
-/// What the port for peers answers.
-const OF_PEERS: [&str; 12] = [
-    "POST /raft",
-    "POST /raft/snapshot",
-    "GET /raft/probing",
-    "GET /raft/stream/message/1",
-    "GET /members",
-    "GET /members/hashkv",
-    "POST /members/promote/1",
-    "GET /version",
-    "GET /downgrade/enabled",
-    "POST /leases",
-    "POST /leases/internal",
-    "POST /etcdserverpb.KV/Range",
-];
-
 /// The serial number of revoked certificates.
 const REVOKED: u64 = 4711;
+
+/// An authority, and what a port has of it.
+struct Domain {
+    authority: Authority,
+    dir: PathBuf,
+    /// What members show at this port.
+    files: Files,
+    revoked: PathBuf,
+}
+
+impl Domain {
+    fn new(dir: PathBuf) -> Self {
+        let authority = Authority::new();
+        let files = authority.install(&dir, "kv");
+        let revoked = authority.revoke(&dir, REVOKED);
+        Self { authority, dir, files, revoked }
+    }
+}
+
+/// Starts a member that demands certificates at both ports.
+fn start(clients: &Domain, peers: &Domain, peer_url: &str, more: &[String]) -> Member {
+    let mut arguments = [clients.files.client_flags(), peers.files.peer_flags()].concat();
+    arguments.extend([
+        FLAGS[0].to_owned(),
+        "--peer-cert-allowed-cn=kv".to_owned(),
+        format!("--client-crl-file={}", clients.revoked.display()),
+        format!("--peer-crl-file={}", peers.revoked.display()),
+        format!("--listen-peer-urls={peer_url}"),
+        format!("--initial-advertise-peer-urls={peer_url}"),
+    ]);
+    arguments.extend_from_slice(more);
+    Member::start_with(Options { arguments, scheme_tls: true })
+}
 
 /// A client with a certificate or a token, with both or with neither.
 struct Caller {
@@ -74,9 +89,50 @@ struct Caller {
 }
 
 impl Caller {
-    fn new(shows: &'static str, port: u16, ca: &Path, certificate: Option<&Files>) -> Self {
+    /// What a method answers.
+    async fn call(&self, row: &Row) -> String {
+        match row.answer(&self.http2, self.token.as_deref()).await {
+            Ok(()) => "ok".to_owned(),
+            // An error that a server sent has no source.
+            Err(status) if status.source().is_some() => "-".to_owned(),
+            Err(status) => (status.code() as i32).to_string(),
+        }
+    }
+
+    /// What a path answers. Only the status is waited for: some answers have no end.
+    async fn send(&self, request: &str, body: &str) -> String {
+        let token = self.token.as_ref().map(|token| format!("Authorization: {token}\r\n"));
+        let head = format!(
+            "{request} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{}Content-Length: {}\r\n\r\n",
+            token.unwrap_or_default(),
+            body.len()
+        );
+        let exchange = async {
+            let stream = TcpStream::connect(("127.0.0.1", self.port)).await?;
+            let mut stream = self.http1.connect("localhost", stream).await?;
+            stream.write_all(format!("{head}{body}").as_bytes()).await?;
+            let mut answer = [0; "HTTP/1.1 200".len()];
+            stream.read_exact(&mut answer).await?;
+            Ok::<_, io::Error>(String::from_utf8_lossy(&answer).into_owned())
+        };
+        let answer = timeout(PATIENCE, exchange).await.unwrap_or_else(|_| panic!("{request}: no answer"));
+        // A refusal is an error before, in or after the request.
+        answer.map_or_else(|_| "-".to_owned(), |answer| answer.split(' ').nth(1).unwrap().to_owned())
+    }
+}
+
+/// A port, and the authority whose certificates it takes.
+#[derive(Clone, Copy)]
+struct Port<'a> {
+    number: u16,
+    domain: &'a Domain,
+}
+
+impl Port<'_> {
+    fn caller(self, shows: &'static str, certificate: Option<&Files>) -> Caller {
+        let port = self.number;
         let files = TlsFiles {
-            trusted_ca: Some(ca.to_owned()),
+            trusted_ca: Some(self.domain.files.ca.clone()),
             cert: certificate.map(|files| files.cert.clone()),
             key: certificate.map(|files| files.key.clone()),
             ..TlsFiles::default()
@@ -91,117 +147,184 @@ impl Caller {
             }
         });
         let http2 = Endpoint::from_static("http://localhost").connect_with_connector_lazy(connect);
-        Self { shows, port, http1: load(Side::Peer), http2, token: None }
+        Caller { shows, port, http1: load(Side::Peer), http2, token: None }
     }
 
-    /// What a method answers.
-    async fn call(&self, row: &Row) -> String {
-        match row.answer(&self.http2, self.token.as_deref()).await {
-            Ok(()) => "ok".to_owned(),
-            // An error that a server sent has no source.
-            Err(status) if status.source().is_some() => "-".to_owned(),
-            Err(status) => (status.code() as i32).to_string(),
+    /// One with a certificate that is made out to `name`.
+    fn holder(self, shows: &'static str, name: &str) -> Caller {
+        self.holder_of(&self.domain.authority, shows, name, |_| {})
+    }
+
+    /// One with a certificate that has no name, and a token.
+    fn nameless(self, shows: &'static str, token: Option<String>) -> Caller {
+        let caller = self.holder_of(&self.domain.authority, shows, "", |params| {
+            params.distinguished_name = DistinguishedName::new();
+        });
+        Caller { token, ..caller }
+    }
+
+    fn holder_of(
+        self,
+        signer: &Authority,
+        shows: &'static str,
+        name: &str,
+        change: fn(&mut CertificateParams),
+    ) -> Caller {
+        self.caller(shows, Some(&signer.install_changed(&self.domain.dir.join(shows), name, change)))
+    }
+
+    /// Everybody to whom the port is shut, although it takes certificates that are made out to `name`. The neighbour's authority is
+    /// that of the other port.
+    fn strangers(
+        self,
+        name: &str,
+        neighbour: &'static str,
+        other: &Domain,
+        token: Option<String>,
+    ) -> Vec<Caller> {
+        let own = &self.domain.authority;
+        vec![
+            self.caller("nothing", None),
+            self.holder_of(&Authority::new(), "foreign", name, |_| {}),
+            self.holder_of(own, "expired", name, |params| params.not_after = date_time_ymd(2001, 1, 1)),
+            self.holder_of(own, "revoked", name, |params| {
+                params.serial_number = Some(SerialNumber::from(REVOKED));
+            }),
+            self.holder_of(own, "server", name, |params| {
+                params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+            }),
+            self.holder_of(&other.authority, neighbour, name, |_| {}),
+            Caller { token, ..self.caller("token alone", None) },
+        ]
+    }
+}
+
+/// The lines of one port: what each caller is answered.
+struct Lines {
+    text: String,
+    shut_to: Vec<Caller>,
+    open_to: Vec<Caller>,
+}
+
+impl Lines {
+    fn new(port: &str, shut_to: Vec<Caller>, open_to: Vec<Caller>) -> Self {
+        let names: Vec<&str> = shut_to.iter().map(|caller| caller.shows).collect();
+        let mut text = format!("{port}, shut to {}\n{:42}", names.join(", "), "");
+        for caller in &open_to {
+            write!(text, "{:>8}", caller.shows).unwrap();
         }
+        text.push('\n');
+        Self { text, shut_to, open_to }
     }
 
-    /// What a path answers to a request without a body.
-    async fn send(&self, request: &str) -> String {
-        let token = self.token.as_ref().map(|token| format!("Authorization: {token}\r\n"));
-        let head = format!("Host: localhost\r\nConnection: close\r\n{}", token.unwrap_or_default());
-        let mut answer = Vec::new();
-        let exchange = async {
-            let stream = TcpStream::connect(("127.0.0.1", self.port)).await?;
-            let mut stream = self.http1.connect("localhost", stream).await?;
-            stream.write_all(format!("{request} HTTP/1.1\r\n{head}\r\n").as_bytes()).await?;
-            stream.read_to_end(&mut answer).await
-        };
-        // A refusal is an error before, in or after the request: only the answer counts.
-        let _ = timeout(PATIENCE, exchange).await;
-        String::from_utf8_lossy(&answer).split(' ').nth(1).unwrap_or("-").to_owned()
+    async fn add(&mut self, asked: &str, ask: impl AsyncFn(&Caller) -> String) {
+        for caller in &self.shut_to {
+            assert_eq!(ask(caller).await, "-", "{asked} is answered to {}", caller.shows);
+        }
+        write!(self.text, "{asked:<42}").unwrap();
+        for caller in &self.open_to {
+            write!(self.text, "{:>8}", ask(caller).await).unwrap();
+        }
+        self.text.push('\n');
+    }
+
+    async fn send(&mut self, request: &str, body: &str) {
+        self.add(request, async |caller| caller.send(request, body).await).await;
     }
 }
 
-/// Everybody who may come to a port. Its authority has signed for `name`; that of the other port for the neighbour.
-fn callers(
-    port: u16,
-    ca: &Path,
-    (name, own): (&'static str, &Authority),
-    (neighbour, other): (&'static str, &Authority),
-    token: Option<String>,
-) -> Vec<Caller> {
-    let holder = |shows: &'static str, signer: &Authority, name: &str, change: fn(&mut CertificateParams)| {
-        let certificate = signer.install_changed(&ca.with_file_name(shows), name, change);
-        Caller::new(shows, port, ca, Some(&certificate))
+/// The requests to the gateway that ask for the same as these rows do.
+fn gateway(rows: &[Row]) -> Vec<(String, String)> {
+    let pool = DescriptorPool::decode(kvnode_proto::DESCRIPTORS).unwrap();
+    let request = |(path, service, name): &(&str, &str, &str)| {
+        let row = rows.iter().find(|row| row.path == format!("/{service}/{name}")).unwrap();
+        let service = pool.get_service_by_name(service).unwrap();
+        let method = service.methods().find(|method| method.name() == *name).unwrap();
+        (format!("POST /v3/{path}"), json::from_message(&row.message, &method.input()).unwrap())
     };
-    vec![
-        Caller::new("nothing", port, ca, None),
-        holder("foreign", &Authority::new(), name, |_| {}),
-        holder("expired", own, name, |params| params.not_after = date_time_ymd(2001, 1, 1)),
-        holder("revoked", own, name, |params| params.serial_number = Some(SerialNumber::from(REVOKED))),
-        holder("server", own, name, |params| {
-            params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-        }),
-        holder(neighbour, other, name, |_| {}),
-        holder("mallory", own, "mallory", |_| {}),
-        holder(name, own, name, |_| {}),
-        Caller { token: token.clone(), ..Caller::new("token", port, ca, None) },
-        Caller { token, ..holder("+ token", own, name, |_| {}) },
-    ]
+    ROUTES.iter().map(request).collect()
 }
 
-/// A line of the table: what everybody is answered.
-async fn line(table: &mut String, asked: &str, callers: &[Caller], ask: impl AsyncFn(&Caller) -> String) {
-    write!(table, "{asked:<42}").unwrap();
-    for caller in callers {
-        write!(table, "{:>8}", ask(caller).await).unwrap();
+async fn ask_as_a_peer(lines: &mut Lines) {
+    for (method, path) in kvnode_peer::ROUTES {
+        let method = if method.is_empty() { "GET" } else { *method };
+        let below = if path.ends_with('/') { "1" } else { "" };
+        lines.send(&format!("{method} {path}{below}"), "").await;
     }
-    table.push('\n');
+    lines.send("POST /etcdserverpb.KV/Range", "").await;
 }
 
-async fn paths(table: &mut String, port: &str, callers: &[Caller], requests: impl Iterator<Item = String>) {
-    line(table, port, callers, async |caller| caller.shows.to_owned()).await;
-    for request in requests {
-        line(table, &request, callers, async |caller| caller.send(&request).await).await;
+async fn ask_as_a_client(lines: &mut Lines, peer_url: &str) {
+    for path in Endpoints::paths() {
+        lines.send(&format!("GET {path}"), "").await;
     }
+    lines.send("POST /raft", "").await;
+    // One question for each method. The last one switches authentication off.
+    let mut rows = rows(peer_url);
+    rows.dedup_by_key(|row| row.path);
+    for (request, body) in gateway(&rows) {
+        lines.send(&request, &body).await;
+    }
+    for row in &rows {
+        lines.add(row.path, async |caller| caller.call(row).await).await;
+    }
+}
+
+/// The port for metrics and health asks no caller for anything.
+fn told_to_all(member: &Member) -> String {
+    let mut text = "port for metrics and health, open to all\n".to_owned();
+    for path in Endpoints::paths().chain(["/v3/kv/range", "/raft"]) {
+        let (asked, (status, _)) = (format!("GET {path}"), member.get_metrics_port(path));
+        writeln!(text, "{asked:<42}{status:>8}").unwrap();
+    }
+    text
 }
 
 #[test]
 fn each_credential_opens_what_it_is_for_and_nothing_else() {
     let dir = tempfile::tempdir().unwrap();
-    let (clients, peers) = (Authority::new(), Authority::new());
-    let (client_dir, peer_dir) = (dir.path().join("client"), dir.path().join("peer"));
-    let (client_files, peer_files) = (clients.install(&client_dir, "kv"), peers.install(&peer_dir, "kv"));
-    let [peer_port] = free_ports();
-    let peer_url = format!("https://127.0.0.1:{peer_port}");
-    let mut arguments = [client_files.client_flags(), peer_files.peer_flags()].concat();
-    arguments.extend([
-        FLAGS[0].to_owned(),
-        "--peer-cert-allowed-cn=kv".to_owned(),
-        format!("--client-crl-file={}", clients.revoke(&client_dir, REVOKED).display()),
-        format!("--peer-crl-file={}", peers.revoke(&peer_dir, REVOKED).display()),
-        format!("--listen-peer-urls={peer_url}"),
-        format!("--initial-advertise-peer-urls={peer_url}"),
-    ]);
-    let member = Member::start_with(Options { arguments, scheme_tls: true });
-    let (port, mut table) = (member.client_port, String::new());
-    block_on(async {
-        let anybody = Caller::new("", port, &client_files.ca, Some(&client_files)).http2;
-        prepare(&anybody).await;
-        let root = token(&anybody, "root").await;
+    let (clients, peers) = (Domain::new(dir.path().join("client")), Domain::new(dir.path().join("peer")));
+    let ports: [u16; 3] = free_ports();
+    let urls = ports.map(|port| format!("https://127.0.0.1:{port}"));
+    let voter = start(&clients, &peers, &urls[0], &[]);
+    // It is asked the same, so it says to be at the same place: a member that is added there is not added, but refused.
+    let open = start(&clients, &peers, &urls[1], &[format!("--initial-advertise-peer-urls={}", urls[0])]);
+    let (peer_port, client_port) =
+        (Port { number: ports[0], domain: &peers }, Port { number: voter.client_port, domain: &clients });
+    let open_port = Port { number: open.client_port, ..client_port };
+    let table = block_on(async {
+        let anybody = |port: Port<'_>| port.caller("", Some(&clients.files)).http2;
+        let channel = anybody(client_port);
+        let addition = MemberAddRequest { peer_ur_ls: vec![urls[2].clone()], is_learner: true };
+        ClusterClient::new(channel.clone()).member_add(addition).await.unwrap();
+        let members = format!("--initial-cluster=default={},learner={}", urls[0], urls[2]);
+        let joins = ["--name=learner".to_owned(), members, "--initial-cluster-state=existing".to_owned()];
+        let learner = start(&clients, &peers, &urls[2], &joins);
+        let learner_port = Port { number: learner.client_port, ..client_port };
+        fill(&anybody(open_port)).await;
+        prepare(&channel).await;
+        let (root, alice) = (token(&channel, "root").await, token(&channel, "alice").await);
 
-        let at_peers = callers(peer_port, &peer_files.ca, ("kv", &peers), ("client", &clients), root.clone());
-        paths(&mut table, "peer port", &at_peers, OF_PEERS.map(str::to_owned).into_iter()).await;
+        let mut shut_to = peer_port.strangers("kv", "client", &clients, root.clone());
+        shut_to.push(peer_port.holder("mallory", "mallory"));
+        let member = peer_port.holder("kv", "kv");
+        let with_token = Caller { token: root.clone(), ..peer_port.holder("+ token", "kv") };
+        let mut at_peers = Lines::new("peer port", shut_to, vec![member, with_token]);
+        ask_as_a_peer(&mut at_peers).await;
 
-        let at_clients = callers(port, &client_files.ca, ("alice", &clients), ("peer", &peers), root);
-        let gateway = ROUTES.iter().map(|(path, ..)| format!("POST /v3/{path}"));
-        let requests = OF_CLIENTS.map(str::to_owned).into_iter().chain(gateway);
-        paths(&mut table, "client port", &at_clients, requests).await;
-        // One question for each method. The last one switches authentication off.
-        let mut rows = rows(&peer_url);
-        rows.dedup_by_key(|row| row.path);
-        for row in &rows {
-            line(&mut table, row.path, &at_clients, async |caller| caller.call(row).await).await;
-        }
+        let open_to = vec![
+            open_port.holder("open", "alice"),
+            client_port.holder("mallory", "mallory"),
+            client_port.holder("eve", "eve"),
+            client_port.holder("alice", "alice"),
+            client_port.nameless("token", alice),
+            client_port.holder("root", "root"),
+            learner_port.nameless("learner", root.clone()),
+        ];
+        let shut_to = client_port.strangers("root", "peer", &peers, root);
+        let mut at_clients = Lines::new("client port", shut_to, open_to);
+        ask_as_a_client(&mut at_clients, &urls[0]).await;
+        at_peers.text + &at_clients.text
     });
-    compare("credentials.txt", &table);
+    compare("credentials.txt", &(table + &told_to_all(&voter)));
 }

@@ -1,9 +1,9 @@
 //! Looking after a member: status, members, hashes, alarms, defragmentation, snapshots.
 
 use kvnode_proto::etcdserverpb::{
-    AlarmRequest, AlarmType, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest, LeaseLeasesRequest,
-    MemberListRequest, MoveLeaderRequest, PutRequest, RangeRequest, RequestOp, SnapshotRequest,
-    StatusRequest, TxnRequest, alarm_request::AlarmAction, cluster_client::ClusterClient,
+    AlarmRequest, AlarmType, CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest,
+    LeaseLeasesRequest, MemberListRequest, MoveLeaderRequest, PutRequest, RangeRequest, RequestOp,
+    SnapshotRequest, StatusRequest, TxnRequest, alarm_request::AlarmAction, cluster_client::ClusterClient,
     kv_client::KvClient, lease_client::LeaseClient, maintenance_client::MaintenanceClient,
     request_op::Request,
 };
@@ -134,6 +134,25 @@ fn a_quota_that_is_passed_raises_the_alarm() {
         assert_eq!(raised[0].alarm, AlarmType::Nospace as i32);
         let request = RangeRequest { key: format!("k{puts}").into(), ..RangeRequest::default() };
         assert_eq!(kv.range(request).await.unwrap().into_inner().count, 0, "what was refused is not there");
+    });
+}
+
+#[test]
+fn what_a_compaction_frees_is_free_without_a_defragmentation() {
+    let member = Member::start();
+    block_on(async {
+        let mut kv = KvClient::new(member.channel());
+        let mut newest = 0;
+        for _ in 0..10 {
+            let put = PutRequest { key: "k".into(), value: vec![7; 100_000].into(), ..PutRequest::default() };
+            newest = kv.put(put).await.unwrap().into_inner().header.unwrap().revision;
+        }
+        let mut maintenance = MaintenanceClient::new(member.channel());
+        let full = maintenance.status(StatusRequest {}).await.unwrap().into_inner().db_size;
+        assert!(full > 1_000_000, "{full} bytes with ten revisions of 100 kB");
+        kv.compact(CompactionRequest { revision: newest, physical: true }).await.unwrap();
+        let left = maintenance.status(StatusRequest {}).await.unwrap().into_inner().db_size;
+        assert!(left < 200_000, "{left} bytes with one of them");
     });
 }
 

@@ -232,6 +232,28 @@ fn what_cannot_be_sent_is_counted() {
     let deadline = Instant::now() + PATIENCE;
     while member.metric(&series).is_none_or(|failures| failures < 3.0) {
         assert!(Instant::now() < deadline, "{series} does not rise");
-        std::thread::yield_now();
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// Each connection would cost both members a handshake, and the name service a handful of questions.
+#[test]
+fn the_way_to_a_member_is_measured_again_and_again_over_one_connection() {
+    const PROBE: &str = "GET /raft/probing";
+    let pair = Pair::start();
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        assert!(Instant::now() < deadline, "each time it is another connection");
+        let mut asked = Asked::accept(&pair.other);
+        if asked.head.first().is_none_or(|line| !line.starts_with(PROBE)) {
+            continue;
+        }
+        asked.connection.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").unwrap();
+        asked.connection.set_read_timeout(Some(PATIENCE)).unwrap();
+        let mut next = [0; PROBE.len()];
+        if asked.connection.read_exact(&mut next).is_ok() {
+            assert_eq!(next, PROBE.as_bytes());
+            break;
+        }
     }
 }

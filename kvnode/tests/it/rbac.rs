@@ -73,6 +73,8 @@ type Outcome = Pin<Box<dyn Future<Output = Result<(), Status>>>>;
 /// One question, and how it is put.
 pub struct Row {
     pub path: &'static str,
+    /// What is asked, encoded.
+    pub message: Vec<u8>,
     variant: &'static str,
     ask: Box<dyn Fn(Channel, Option<String>) -> Outcome>,
 }
@@ -91,23 +93,26 @@ fn row<Req: Message + Clone + Default + 'static>(
     variant: &'static str,
     message: Req,
 ) -> Row {
+    let encoded = message.encode_to_vec();
     let ask = move |channel, token| {
         let message = message.clone();
         Box::pin(async move { ask::<Req, ()>(channel, path, message, token).await }) as Outcome
     };
-    Row { path, variant, ask: Box::new(ask) }
+    Row { path, message: encoded, variant, ask: Box::new(ask) }
 }
 
 /// A watch is refused within its stream.
 fn watch(variant: &'static str, key: &'static [u8], range_end: &'static [u8]) -> Row {
     let path = "/etcdserverpb.Watch/Watch";
+    let create = WatchCreateRequest {
+        key: Bytes::from_static(key),
+        range_end: Bytes::from_static(range_end),
+        ..WatchCreateRequest::default()
+    };
+    let message = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let encoded = message.encode_to_vec();
     let ask = move |channel, token| {
-        let create = WatchCreateRequest {
-            key: Bytes::from_static(key),
-            range_end: Bytes::from_static(range_end),
-            ..WatchCreateRequest::default()
-        };
-        let message = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+        let message = message.clone();
         Box::pin(async move {
             let answer = ask::<WatchRequest, WatchResponse>(channel, path, message, token).await?;
             if answer.canceled {
@@ -117,7 +122,7 @@ fn watch(variant: &'static str, key: &'static [u8], range_end: &'static [u8]) ->
             Ok(())
         }) as Outcome
     };
-    Row { path, variant, ask: Box::new(ask) }
+    Row { path, message: encoded, variant, ask: Box::new(ask) }
 }
 
 fn range(key: &'static str, range_end: &'static str) -> RangeRequest {
@@ -340,14 +345,28 @@ const USERS: [(&str, Option<&str>); 6] = [
 const ROLES: [(&str, Type); 3] =
     [("reader", Type::Readwrite), ("read only", Type::Read), ("write only", Type::Write)];
 
-/// Users, roles, keys and leases; then authentication is on.
-pub async fn prepare(channel: &Channel) {
-    let mut steps = vec![
+async fn take(channel: &Channel, steps: Vec<Row>) {
+    for step in steps {
+        let outcome = (step.ask)(channel.clone(), None).await;
+        outcome.unwrap_or_else(|error| panic!("{} {}: {error}", step.path, step.variant));
+    }
+}
+
+/// Keys and leases.
+pub async fn fill(channel: &Channel) {
+    let steps = vec![
         row("/etcdserverpb.Lease/LeaseGrant", "", LeaseGrantRequest { ttl: 600, id: OWN_LEASE }),
         row("/etcdserverpb.Lease/LeaseGrant", "", LeaseGrantRequest { ttl: 600, id: OTHER_LEASE }),
         row("/etcdserverpb.KV/Put", "", PutRequest { lease: OWN_LEASE, ..put("k1") }),
         row("/etcdserverpb.KV/Put", "", PutRequest { lease: OTHER_LEASE, ..put("z1") }),
     ];
+    take(channel, steps).await;
+}
+
+/// Users, roles, keys and leases; then authentication is on.
+pub async fn prepare(channel: &Channel) {
+    fill(channel).await;
+    let mut steps = Vec::new();
     for (role, kind) in ROLES {
         let grant = AuthRoleGrantPermissionRequest { name: role.into(), perm: permission(kind) };
         steps.push(row("/etcdserverpb.Auth/RoleAdd", role, AuthRoleAddRequest { name: role.into() }));
@@ -363,10 +382,7 @@ pub async fn prepare(channel: &Channel) {
         }
     }
     steps.push(row("/etcdserverpb.Auth/AuthEnable", "", AuthEnableRequest {}));
-    for step in steps {
-        let outcome = (step.ask)(channel.clone(), None).await;
-        outcome.unwrap_or_else(|error| panic!("{} {}: {error}", step.path, step.variant));
-    }
+    take(channel, steps).await;
 }
 
 pub async fn token(channel: &Channel, user: &str) -> Option<String> {

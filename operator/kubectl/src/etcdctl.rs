@@ -16,7 +16,7 @@ use std::process::{ExitCode, ExitStatus, Stdio};
 use crds::EtcdCluster;
 use crds::names::{CLIENT_PORT, ClusterNames};
 use k8s_openapi::api::core::v1::{Pod, Secret};
-use kube::{Api, ResourceExt};
+use kube::Api;
 use operator_plan::pki::{CA_CRT, TLS_CRT, TLS_KEY};
 use operator_plan::resources::{MEMBER_CONTAINER, SERVER_TLS_FOLDER};
 use tempfile::TempDir;
@@ -36,7 +36,7 @@ const SHADOWED: [&str; 4] = ["ETCDCTL_ENDPOINTS", "ETCDCTL_CACERT", "ETCDCTL_CER
 /// Runs etcdctl, and ends as it does.
 pub async fn run(kubernetes: &Kubernetes, args: &EtcdctlArgs) -> Result<ExitCode, Failure> {
     let cluster = kubernetes.cluster(&args.target.cluster).await?;
-    let names = ClusterNames::new(kubernetes.namespace(), &cluster.name_any());
+    let names = cluster.names();
     let ordinal = choose(&cluster, &names, args.member.as_deref())?;
     let member = names.pod(ordinal);
     let pod = kubernetes.api::<Pod>().get_metadata(&member).await;
@@ -144,7 +144,7 @@ async fn until_ended(command: &mut Command, mut terminated: Signal) -> Result<Ex
 
 /// The certificate for clients of a cluster, as files. The folder is removed with the value.
 async fn certificate(kubernetes: &Kubernetes, cluster: &EtcdCluster) -> Result<TempDir, Failure> {
-    let name = ClusterNames::new(kubernetes.namespace(), &cluster.name_any()).client_secret();
+    let name = cluster.names().client_secret();
     let secret = kubernetes.api::<Secret>().get(&name).await;
     let secret = secret.map_err(|error| Failure::kubernetes(format!("read Secret {name}"), error))?;
     let data = secret.data.unwrap_or_default();

@@ -19,30 +19,13 @@ pub enum Failure {
     NotInstalled,
     /// The cluster does not exist.
     #[error("no EtcdCluster {name:?} in namespace {namespace:?}; {}", there_are(.there))]
-    NoCluster {
-        /// Its name.
-        name: String,
-        /// Where it was looked for.
-        namespace: String,
-        /// The clusters that are there.
-        there: Vec<String>,
-    },
+    NoCluster { name: String, namespace: String, there: Vec<String> },
     /// The API server refuses, or does not answer.
     #[error("could not {attempted}: {}", words(.source))]
-    Kubernetes {
-        /// What was attempted.
-        attempted: String,
-        /// What came back.
-        source: Box<kube::Error>,
-    },
+    Kubernetes { attempted: String, source: Box<kube::Error> },
     /// This machine refuses.
     #[error("could not {attempted}: {source}")]
-    Local {
-        /// What was attempted.
-        attempted: String,
-        /// What came back.
-        source: io::Error,
-    },
+    Local { attempted: String, source: io::Error },
     /// What was asked for cannot be done.
     #[error("{0}")]
     Impossible(String),
@@ -51,22 +34,10 @@ pub enum Failure {
     Unconfirmed(&'static str),
     /// The operator gave the work up.
     #[error("{object} failed: {message}")]
-    GivenUp {
-        /// Kind and name.
-        object: String,
-        /// Why.
-        message: String,
-    },
+    GivenUp { object: String, message: String },
     /// The work went on for longer than it was followed.
     #[error("{object} is not done after {seconds} s, and goes on; last seen: {message}")]
-    StillUnderWay {
-        /// Kind and name.
-        object: String,
-        /// How long it was followed.
-        seconds: u64,
-        /// What was seen last.
-        message: String,
-    },
+    StillUnderWay { object: String, seconds: u64, message: String },
 }
 
 impl Failure {

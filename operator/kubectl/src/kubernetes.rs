@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crds::names::{CLUSTER_LABEL, ClusterNames};
+use crds::names::CLUSTER_LABEL;
 use crds::{EtcdBackup, EtcdBackupSchedule, EtcdCluster, EtcdOperation, EtcdUser};
 use futures::future::join_all;
 use jiff::Timestamp;
@@ -134,8 +134,7 @@ impl Kubernetes {
     /// # Errors
     /// If something of it cannot be listed. Members that do not answer are no error.
     pub async fn see(&self, cluster: EtcdCluster) -> Result<Seen, Failure> {
-        let names = ClusterNames::new(&self.namespace, &cluster.name_any());
-        let labelled = ListParams::default().labels(&format!("{CLUSTER_LABEL}={}", names.cluster()));
+        let labelled = ListParams::default().labels(&format!("{CLUSTER_LABEL}={}", cluster.name_any()));
         let all = ListParams::default();
         let (pods, schedules, backups) = (self.api(), self.api(), self.api());
         let (operations, users) = (self.api(), self.api());

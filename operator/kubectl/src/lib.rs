@@ -14,6 +14,7 @@ use std::future::Future;
 use std::process::ExitCode;
 
 use clap::Parser;
+use crds::operation::OperationKind;
 
 pub mod change;
 pub mod cli;
@@ -29,6 +30,7 @@ pub mod report;
 mod terminal;
 pub mod view;
 
+use change::objects::Wish;
 use cli::{Cli, ClusterCommand, Command};
 use failure::Failure;
 use kubernetes::Kubernetes;
@@ -72,13 +74,17 @@ pub async fn dispatch(kubernetes: &Kubernetes, command: ClusterCommand) -> Resul
         ClusterCommand::Members(args) => look::members(kubernetes, &args).await,
         ClusterCommand::Explain(args) => look::explain(kubernetes, &args).await,
         ClusterCommand::Backup(args) => change::backup(kubernetes, &args).await,
-        ClusterCommand::Restart(args) => change::restart(kubernetes, &args).await,
+        ClusterCommand::Restart(args) => {
+            change::on_every_member(kubernetes, &args, OperationKind::Restart).await
+        }
         ClusterCommand::MoveLeader(args) => change::move_leader(kubernetes, &args).await,
-        ClusterCommand::Defrag(args) => change::defragment(kubernetes, &args).await,
-        ClusterCommand::Pause(args) => change::pause(kubernetes, &args).await,
-        ClusterCommand::Resume(args) => change::resume(kubernetes, &args).await,
-        ClusterCommand::Hibernate(args) => change::hibernate(kubernetes, &args).await,
-        ClusterCommand::Wake(args) => change::wake(kubernetes, &args).await,
+        ClusterCommand::Defrag(args) => {
+            change::on_every_member(kubernetes, &args, OperationKind::Defragment).await
+        }
+        ClusterCommand::Pause(args) => change::pause(kubernetes, &args, Wish::Pause).await,
+        ClusterCommand::Resume(args) => change::pause(kubernetes, &args, Wish::Resume).await,
+        ClusterCommand::Hibernate(args) => change::hibernate(kubernetes, &args, Wish::Hibernate).await,
+        ClusterCommand::Wake(args) => change::hibernate(kubernetes, &args, Wish::Wake).await,
         ClusterCommand::Etcdctl(args) => etcdctl::run(kubernetes, &args).await,
         ClusterCommand::Report(args) => report::run(kubernetes, &args).await,
     }

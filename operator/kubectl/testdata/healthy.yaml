@@ -75,7 +75,6 @@ items:
     etcd_server_proposals_committed_total 204881
     etcd_server_proposals_applied_total 204880
     etcd_mvcc_db_total_size_in_bytes 120000000
-    etcd_mvcc_db_total_size_in_use_in_bytes 96000000
     kvnode_volume_size_bytes 8000000000
     kvnode_volume_available_bytes 7000000000
 - kind: Metrics
@@ -85,7 +84,6 @@ items:
     etcd_server_proposals_committed_total 204883
     etcd_server_proposals_applied_total 204883
     etcd_mvcc_db_total_size_in_bytes 120000000
-    etcd_mvcc_db_total_size_in_use_in_bytes 96000000
     kvnode_volume_size_bytes 8000000000
     kvnode_volume_available_bytes 7000000000
 - kind: Metrics

@@ -11,7 +11,7 @@ use kvnode_contract::{Nonce, Ticket, TicketKind};
 use crate::identity::{IdentityRecord, Origin, RecoveryOutcome};
 use crate::ids::{ClusterId, MemberId, Ordinal};
 use crate::observed::{ClaimRef, PodRef};
-use crate::report::{Note, NoteKind, Related};
+use crate::report::{Note, NoteKind, Related, leads};
 use crate::version::Version;
 
 /// What a compare-and-swap write expects to find.
@@ -26,7 +26,6 @@ pub enum Expect {
 /// A member, by what it is called and what it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberRef {
-    /// Its ID.
     pub id: MemberId,
     /// Name of the member and its pod.
     pub name: String,
@@ -38,32 +37,20 @@ pub enum Action {
     /// Write the identity record (compare and swap), then put the ticket that it records on the pod: to create the
     /// cluster, to serve what was created, or to go on alone. A crash between the two is repaired by doing the same again.
     Admit {
-        /// What to record, before anything else.
         record: Box<IdentityRecord>,
-        /// What is there now.
         expect: Expect,
         /// The seed, or the member that goes on alone.
         pod: PodRef,
-        /// The ticket.
         ticket: Box<Ticket>,
     },
     /// Write the identity record (compare and swap) and nothing else.
-    RecordIdentity {
-        /// What to record.
-        record: Box<IdentityRecord>,
-        /// What is there now.
-        expect: Expect,
-    },
+    RecordIdentity { record: Box<IdentityRecord>, expect: Expect },
     /// Add a learner, then put a join ticket made from MemberAdd's answer ([`crate::ticket::join`]) on the pod. If the
     /// second half fails the next plan removes the member again: a ticket is only ever made from an answer.
     AddLearner {
-        /// Ordinal that joins.
         ordinal: Ordinal,
-        /// The pod that waits for a ticket.
         pod: PodRef,
-        /// The process in it.
         nonce: Nonce,
-        /// Its peer URL.
         peer_url: String,
         /// Token for the ticket.
         cluster_uid: String,
@@ -75,66 +62,27 @@ pub enum Action {
     },
     /// Have the kubelet show a pod its ticket again. A kubelet that looks at a pod while the ticket is put on it can miss that, and
     /// looks again a minute later.
-    ShowTicket {
-        /// The pod.
-        pod: PodRef,
-    },
+    ShowTicket { pod: PodRef },
     /// Make a learner a voter.
-    Promote {
-        /// The learner.
-        member: MemberRef,
-    },
+    Promote { member: MemberRef },
     /// Remove a member by ID.
-    RemoveMember {
-        /// The member.
-        member: MemberRef,
-        /// Why.
-        why: RemovalReason,
-    },
-    /// Hand leadership over.
-    MoveLeader {
-        /// Who leads; the call goes to it.
-        from: MemberRef,
-        /// Who shall lead.
-        to: MemberRef,
-    },
-    /// Delete a pod so that the StatefulSet makes it anew. UID precondition.
-    DeletePod {
-        /// The pod.
-        pod: PodRef,
-        /// Why.
-        why: RestartReason,
-    },
+    RemoveMember { member: MemberRef, why: RemovalReason },
+    /// Hand leadership over. The call goes to the member that leads.
+    MoveLeader { from: MemberRef, to: MemberRef },
+    /// Delete a pod whose template changed, so that the StatefulSet makes it anew. UID precondition.
+    DeletePod { pod: PodRef },
     /// Take a volume out of the cluster without deleting its data: set the PersistentVolume's reclaim policy to
     /// Retain, delete the claim (UID precondition), mark the volume (`kvnode.io/quarantined`), then delete the pod
     /// that mounts it (UID precondition), if any. A claim whose volume is gone is only deleted. What was done already
     /// is skipped: after a crash in the middle the same is asked for again, and the shell marks a volume whose claim is
     /// gone by then.
-    QuarantineVolume {
-        /// The claim.
-        claim: ClaimRef,
-        /// The pod that mounts it.
-        pod: Option<PodRef>,
-        /// Its ordinal.
-        ordinal: Ordinal,
-        /// How the pod is deleted.
-        end: PodEnd,
-    },
+    QuarantineVolume { claim: ClaimRef, pod: Option<PodRef>, ordinal: Ordinal, end: PodEnd },
     /// Delete the claim of a learner that is about to be removed, with its data (UID precondition). It goes once its pod does.
-    DiscardVolume {
-        /// The claim.
-        claim: ClaimRef,
-    },
+    DiscardVolume { claim: ClaimRef },
     /// End the CORRUPT alarm of a member that was removed: it makes the others refuse writes.
-    DisarmCorrupt {
-        /// The removed member.
-        member: MemberId,
-    },
+    DisarmCorrupt { member: MemberId },
     /// Give up former revisions: none before this one can be read afterwards.
-    Compact {
-        /// The oldest revision that stays.
-        revision: i64,
-    },
+    Compact { revision: i64 },
     /// End the NOSPACE alarm of a member: while one stands, all members refuse writes.
     DisarmNoSpace {
         /// The member that raised it, or was removed since.
@@ -146,12 +94,7 @@ pub enum Action {
         to: Option<Version>,
     },
     /// Raise a claim's request.
-    ExpandVolume {
-        /// The claim.
-        claim: ClaimRef,
-        /// The wished-for size.
-        size: String,
-    },
+    ExpandVolume { claim: ClaimRef, size: String },
     /// Note on the StatefulSet that its members are to sleep. From then on it is told to run no pod.
     Hibernate {
         /// Pods that it runs when they are awake.
@@ -170,12 +113,7 @@ pub enum Action {
     /// Take that finalizer off.
     AllowDeletion,
     /// Delete a restore Job that failed, is of a former spec, or does not end (UID precondition, background propagation) so that it is tried again.
-    DeleteRestoreJob {
-        /// Name of the Job.
-        name: String,
-        /// UID of the Job.
-        uid: String,
-    },
+    DeleteRestoreJob { name: String, uid: String },
 }
 
 /// How a pod is deleted.
@@ -227,13 +165,6 @@ impl fmt::Display for RemovalReason {
     }
 }
 
-/// Why a pod is deleted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RestartReason {
-    /// Its template changed.
-    TemplateChanged,
-}
-
 impl Action {
     /// True if it only grows a volume, which disturbs nothing.
     pub fn is_growth(&self) -> bool {
@@ -257,7 +188,7 @@ impl Action {
                 without_times(record);
                 clear(expect);
             }
-            Self::AddLearner { pod, .. } | Self::ShowTicket { pod } | Self::DeletePod { pod, .. } => {
+            Self::AddLearner { pod, .. } | Self::ShowTicket { pod } | Self::DeletePod { pod } => {
                 pod.resource_version.clear();
             }
             Self::QuarantineVolume { claim, pod, .. } => {
@@ -302,7 +233,7 @@ impl Action {
                 (Reason::Adopting, "Record", None)
             }
             Self::Admit { pod, .. } => (Reason::ClusterCreated, "Create", Related::pod(&pod.name)),
-            Self::RecordIdentity { .. } => (Reason::ClusterCreated, "Record", None),
+            Self::RecordIdentity { .. } => (Reason::ClusterCreated, "Create", None),
             Self::AddLearner { pod, .. } => (Reason::MemberAdded, "AddLearner", Related::pod(&pod.name)),
             Self::ShowTicket { pod } => (Reason::WaitingForMember, "ShowTicket", Related::pod(&pod.name)),
             Self::Promote { member } => (Reason::MemberPromoted, "Promote", Related::pod(&member.name)),
@@ -312,13 +243,13 @@ impl Action {
             Self::RemoveMember { member, .. } => {
                 (Reason::MemberRemoved, "RemoveMember", Related::pod(&member.name))
             }
-            Self::MoveLeader { to, .. } => (Reason::LeaderMoved, "MoveLeader", Related::pod(&to.name)),
+            Self::MoveLeader { from, to } => return leads(&to.name, &from.name),
             Self::DisarmCorrupt { .. } | Self::DisarmNoSpace { .. } => {
                 (Reason::AlarmDisarmed, "DisarmAlarm", None)
             }
             Self::Compact { .. } => (Reason::Compacted, "Compact", None),
             Self::Downgrade { .. } => (Reason::Downgrading, "Downgrade", None),
-            Self::DeletePod { pod, .. } => (Reason::PodRestarted, "DeletePod", Related::pod(&pod.name)),
+            Self::DeletePod { pod } => (Reason::PodRestarted, "DeletePod", Related::pod(&pod.name)),
             Self::QuarantineVolume { claim, .. } => {
                 (Reason::VolumeQuarantined, "QuarantineVolume", Related::claim(&claim.name))
             }
@@ -337,7 +268,12 @@ impl Action {
             Self::AllowDeletion => (Reason::Adopting, "AllowDeletion", None),
             Self::DeleteRestoreJob { name, .. } => (Reason::Restoring, "RetryRestore", Related::job(name)),
         };
-        Note { kind: NoteKind::Normal, reason, action: verb, message: self.to_string(), related }
+        let message = match reason {
+            // It takes several steps. The same words make one event of them.
+            Reason::ClusterCreated => "the first member creates the cluster".to_owned(),
+            _ => self.to_string(),
+        };
+        Note { kind: NoteKind::Normal, reason, action: verb, message, related }
     }
 
     /// How a failure of it is told, before it is tried again.
@@ -423,12 +359,7 @@ impl fmt::Display for Action {
                 write!(f, "remove member {} (ID {}): {why}", member.name, member.id)
             }
             Self::MoveLeader { from, to } => write!(f, "move leadership from {} to {}", from.name, to.name),
-            Self::DeletePod { pod, why } => {
-                let why = match why {
-                    RestartReason::TemplateChanged => "its template changed",
-                };
-                write!(f, "delete pod {}: {why}", pod.name)
-            }
+            Self::DeletePod { pod } => write!(f, "delete pod {}: its template changed", pod.name),
             Self::QuarantineVolume { claim, .. } => {
                 write!(f, "take volume claim {} out of the cluster and keep its volume", claim.name)
             }

@@ -21,8 +21,9 @@ use crate::identity::{Grant, IdentityRecord, Origin};
 use crate::ids::{ClusterId, MemberId, Ordinal};
 use crate::limits;
 use crate::membership::{self, Keep};
-use crate::observed::{ClusterView, IdentityView, Member, quorum};
+use crate::observed::{ClusterView, IdentityView, Member, has_finalizer, quorum};
 use crate::reading::Reading;
+use crate::version::Version;
 use crate::waiting::Waiting;
 
 /// The cluster that the members join, until its former members have left. Only then are its endpoints asked.
@@ -112,7 +113,7 @@ fn replaceable(facts: &Facts<'_>, join: &JoinSource, member: &Member) -> Result<
             member.peer_urls.join(", ")
         )));
     }
-    let minor = said.version.split('.').take(2).collect::<Vec<_>>().join(".");
+    let minor = Version::read(&said.version).map(|version| version.to_string()).unwrap_or_default();
     if !limits::JOINED_VERSIONS.contains(&minor.as_str()) {
         let known = limits::JOINED_VERSIONS.join(" or ");
         return Err(refused(format!(
@@ -144,8 +145,7 @@ pub(crate) fn hold(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
 }
 
 fn is_held(facts: &Facts<'_>) -> bool {
-    let finalizers = facts.observed.cluster.metadata.finalizers.as_deref().unwrap_or_default();
-    finalizers.iter().any(|finalizer| finalizer == JOINED_FINALIZER)
+    has_finalizer(&facts.observed.cluster.metadata, JOINED_FINALIZER)
 }
 
 /// True if a learner may vote that has caught up.
@@ -221,10 +221,7 @@ pub(crate) fn leave(facts: &Facts<'_>) -> Option<Step> {
     }
     // Then the volumes of ours have all the data, and the record says so to who takes them up.
     if former.is_empty() {
-        return Some(match alone(facts) {
-            Step::Act(action) => Step::Act(action),
-            Step::Wait(_) | Step::Rest => Step::Act(Action::AllowDeletion),
-        });
+        return Some(alone(facts).or_else(|| Step::Act(Action::AllowDeletion)));
     }
     let missing = former.iter().filter(|(ordinal, member)| !facts.participates(*ordinal, member));
     let missing: Vec<String> = missing.map(|(ordinal, member)| facts.name_of(*ordinal, member.id)).collect();

@@ -62,8 +62,7 @@ pub fn step(facts: &Facts<'_>) -> Step {
 
 /// Members of an image that knows nothing of users do not tell whether they have authentication enabled.
 fn untold(facts: &Facts<'_>) -> Step {
-    let mut members = facts.observed.answers.keys().filter_map(|ordinal| facts.serving(*ordinal));
-    if !members.any(|member| member.process.is_some() && !member.is_learner) {
+    if !facts.all_serving().any(|(_, member)| member.process.is_some() && !member.is_learner) {
         return Step::Rest;
     }
     let message = "spec.auth is for a newer image than that of the members, which do not tell whether authentication is on; \

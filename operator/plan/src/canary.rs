@@ -7,16 +7,15 @@
 //! Its ordinal is the one behind the last member, so it comes about as any other member does ([`crate::membership`]). It makes room
 //! as soon as another learner has to join. When it begins and what else is waited for: `hold`.
 
-use crate::action::{Action, RestartReason};
 use crate::facts::{Facts, Step};
 use crate::ids::Ordinal;
 use crate::observed::{KeyHash, PodView, quorum};
 use crate::resources::MemberTemplate;
+use crate::rollout::restart;
 
 /// The learner on which a template is tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Canary<'a> {
-    /// Its ordinal.
     pub ordinal: Ordinal,
     /// Hash of the template.
     pub template_hash: &'a str,
@@ -95,10 +94,6 @@ pub fn clear_place(facts: &Facts<'_>) -> Step {
         let tries = facts.is_canary(pod.ordinal);
         let is_right = is_tried(&pod.template_hash) == tries;
         !is_right && makes_tried == tries && !pod.terminating && !view.votes(pod.ordinal)
-    };
-    let restart = |pod: &PodView| {
-        let why = RestartReason::TemplateChanged;
-        Step::Act(Action::DeletePod { pod: pod.reference.clone(), why })
     };
     facts.pods().find(is_wrong).map_or(Step::Rest, restart)
 }

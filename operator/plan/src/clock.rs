@@ -21,12 +21,7 @@ pub enum ClockError {
     UnknownTimeZone(String),
     /// The expression does not read.
     #[error("schedule {schedule:?} does not read: {error}; use five cron fields, for example '0 3 * * *'")]
-    Malformed {
-        /// The expression.
-        schedule: String,
-        /// What is wrong.
-        error: String,
-    },
+    Malformed { schedule: String, error: String },
     /// The expression reads and never comes, as 30 February.
     #[error("schedule {0:?} never comes; use five cron fields, for example '0 3 * * *'")]
     Never(String),

@@ -143,18 +143,11 @@ fn awake_step(
         (_, Stage::Formed { cluster_id }) => formed(facts, *cluster_id, hash),
         (_, Stage::Blocked | Stage::New | Stage::Restoring { .. } | Stage::Seeding) => begin,
     };
-    let step = match (step, rollout::restart_stuck(facts, hash)) {
-        (Step::Act(action), _) | (Step::Wait(_) | Step::Rest, Step::Act(action)) => Step::Act(action),
-        (other, _) => other,
-    };
-    // A spec that lets the first member run and not lead is corrected as later ones are.
-    let step = match (step, stage) {
-        (Step::Wait(waiting), Stage::Seeding) => match rollout::restart_without_quorum(facts, hash) {
-            Step::Act(action) => Step::Act(action),
-            Step::Wait(_) | Step::Rest => Step::Wait(waiting),
-        },
-        (step, _) => step,
-    };
+    let step = step.or_act(|| rollout::restart_stuck(facts, hash)).or_act(|| match stage {
+        // A spec that lets the first member run and not lead is corrected as later ones are.
+        Stage::Seeding => rollout::restart_without_quorum(facts, hash),
+        Stage::Blocked | Stage::New | Stage::Restoring { .. } | Stage::Formed { .. } => Step::Rest,
+    });
     // Pods cannot mount what is not there: say that rather than that they do not start. What needs a human is
     // said first.
     let patient = match &step {
@@ -187,57 +180,48 @@ fn formed(facts: &Facts<'_>, cluster_id: ClusterId, hash: &str) -> Step {
         });
     }
     let view = ClusterView::new(list, facts.names());
-    if let Step::Act(action) = adoption::hold(facts, &view) {
-        return Step::Act(action);
-    }
-    if let Step::Act(action) = canary::clear_place(facts) {
-        return Step::Act(action);
-    }
-    // Clients cannot write, and what helps disturbs no member.
-    if let Step::Act(action) = quota::step(facts) {
-        return Step::Act(action);
-    }
-    if let Step::Act(action) = authentication::step(facts) {
-        return Step::Act(action);
-    }
-    // A pod that is waited for may be one that a former member's volume keeps from being made.
-    let membership = match (membership::change(facts, &view, cluster_id), membership::clear_leftovers(facts))
-    {
-        (Step::Act(action), _) | (Step::Wait(_) | Step::Rest, Step::Act(action)) => Step::Act(action),
-        (_, Step::Wait(waiting)) => Step::Wait(waiting),
-        (step, Step::Rest) => step,
-    };
-    match recovery::close(facts, &view, membership) {
-        Step::Rest => at_rest(facts, &view, hash),
-        Step::Wait(waiting) => match rollout::restart_voteless(facts, &view, hash) {
-            Step::Act(action) => Step::Act(action),
-            Step::Wait(_) | Step::Rest => Step::Wait(waiting),
-        },
+    // None of these disturbs a member with a vote.
+    Step::Rest
+        .or_act(|| adoption::hold(facts, &view))
+        .or_act(|| canary::clear_place(facts))
+        .or_act(|| quota::step(facts))
+        .or_act(|| authentication::step(facts))
+        .or_else(|| members(facts, &view, hash))
+}
+
+/// What changes who is a member, and what waits for that.
+fn members(facts: &Facts<'_>, view: &ClusterView<'_>, hash: &str) -> Step {
+    let next = match membership::change(facts, view) {
         Step::Act(action) => Step::Act(action),
+        // A pod that is waited for may be one that a former member's volume keeps from being made.
+        step => membership::clear_leftovers(facts).or_else(|| step),
+    };
+    match recovery::close(facts, view, next) {
+        Step::Rest => at_rest(facts, view, hash),
+        step => step.or_act(|| rollout::restart_voteless(facts, view, hash)),
     }
 }
 
-/// Every wished-for ordinal is a voter: restarts, then a downgrade, then members that are not well, then volumes that still
-/// grow, then a quota that is full, then users that authentication would lock out, then former members that are to leave.
+/// The next step where every wished-for ordinal is a voter.
 fn at_rest(facts: &Facts<'_>, view: &ClusterView<'_>, hash: &str) -> Step {
-    match (rollout::restart_next(facts, view, hash), downgrade::step(facts)) {
-        (Step::Rest, Step::Rest) => {}
-        (Step::Rest, step) | (step, _) => return step,
-    }
-    let not_well = view.voters().find_map(|(ordinal, member)| {
+    rollout::restart_next(facts, view, hash)
+        .or_else(|| downgrade::step(facts))
+        .or_else(|| not_well(facts, view).map_or(Step::Rest, Step::Wait))
+        .or_else(|| volumes::growing(facts).map_or(Step::Rest, Step::Wait))
+        .or_else(|| quota::step(facts))
+        .or_else(|| authentication::step(facts))
+        .or_else(|| adoption::next(facts, view))
+}
+
+/// What keeps a voter from being well.
+fn not_well(facts: &Facts<'_>, view: &ClusterView<'_>) -> Option<Waiting> {
+    view.voters().find_map(|(ordinal, member)| {
         let is_ready = facts.pod(ordinal).is_some_and(|pod| pod.ready);
         // How far a voter is behind changes with every look at a busy cluster: it matters before a restart, not at rest.
         facts
             .wait_for_voter(ordinal, member)
             .filter(|w| !is_ready || !matches!(w, Waiting::MemberBehind { .. }))
-    });
-    match not_well.or_else(|| volumes::growing(facts)) {
-        Some(waiting) => Step::Wait(waiting),
-        None => match (quota::step(facts), authentication::step(facts)) {
-            (Step::Rest, Step::Rest) => adoption::next(facts, view),
-            (Step::Rest, step) | (step, _) => step,
-        },
-    }
+    })
 }
 
 /// The member list cannot be read. If Kubernetes is of another opinion than the members that answer, the operator is
@@ -254,11 +238,10 @@ fn without_list(facts: &Facts<'_>, error: &str, hash: &str) -> Step {
     let asks = |pod: &&PodView| {
         matches!(facts.reported(pod.ordinal), Some((_, MemberState::Asking { .. } | MemberState::Full)))
     };
-    match (rollout::restart_without_quorum(facts, hash), facts.pods().find(asks)) {
-        (Step::Act(action), _) => Step::Act(action),
-        (_, Some(pod)) => Step::Wait(facts.wait_for_pod(pod.ordinal)),
-        (_, None) => Step::Wait(no_quorum(facts, error)),
-    }
+    rollout::restart_without_quorum(facts, hash).or_else(|| match facts.pods().find(asks) {
+        Some(pod) => Step::Wait(facts.wait_for_pod(pod.ordinal)),
+        None => Step::Wait(no_quorum(facts, error)),
+    })
 }
 
 /// While quorum is absent nothing is decided, so no member and no volume is removed.
@@ -275,8 +258,8 @@ fn no_quorum(facts: &Facts<'_>, error: &str) -> Waiting {
         .filter(|o| facts.serving(*o).is_none());
     let (blank, missing): (Vec<Ordinal>, Vec<Ordinal>) = absent.partition(|o| facts.lost_its_data(*o));
     // Those that serve tell of how many voters they are some.
-    let serving: Vec<_> = facts.observed.answers.keys().filter_map(|o| facts.serving(*o)).collect();
-    let voters = serving.iter().filter_map(|member| member.voters.as_ref()).map(Vec::len).max();
+    let serving: Vec<_> = facts.all_serving().collect();
+    let voters = serving.iter().filter_map(|(_, member)| member.voters.as_ref()).map(Vec::len).max();
     let beyond_reach = voters.map(quorum).filter(|needed| serving.len() + missing.len() < *needed);
     let lack = missing.iter().any(|o| facts.pod(*o).is_none());
     let refusal = facts.refusal().filter(|_| lack).map(str::to_owned);

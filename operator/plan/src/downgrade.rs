@@ -9,8 +9,6 @@
 
 use crate::action::Action;
 use crate::facts::{Facts, Step};
-use crate::ids::Ordinal;
-use crate::observed::ServingMember;
 use crate::version::{Kept, Version};
 use crate::waiting::Waiting;
 
@@ -19,9 +17,7 @@ pub fn step(facts: &Facts<'_>) -> Step {
     if facts.cluster.version.is_none() || facts.company().is_some() {
         return Step::Rest;
     }
-    let answers = facts.observed.answers.keys();
-    let members: Vec<(Ordinal, &ServingMember)> =
-        answers.filter_map(|ordinal| Some((*ordinal, facts.serving(*ordinal)?))).collect();
+    let members: Vec<_> = facts.all_serving().collect();
     let is_under_way = members.iter().any(|(_, member)| member.downgrade.is_some());
     // Until all are of the version that was asked for, it is what lets them go there.
     let asked = facts.cluster.version.filter(|_| facts.cluster.spec.version.is_some());

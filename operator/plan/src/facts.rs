@@ -29,6 +29,24 @@ pub enum Step {
     Rest,
 }
 
+impl Step {
+    /// This step, or another one where nothing is left to do here.
+    pub fn or_else(self, other: impl FnOnce() -> Self) -> Self {
+        if self == Self::Rest { other() } else { self }
+    }
+
+    /// This step, unless another one is an action and this one is none.
+    pub fn or_act(self, other: impl FnOnce() -> Self) -> Self {
+        match self {
+            Self::Act(_) => self,
+            Self::Wait(_) | Self::Rest => match other() {
+                act @ Self::Act(_) => act,
+                Self::Wait(_) | Self::Rest => self,
+            },
+        }
+    }
+}
+
 /// A validated cluster and what was observed of it.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
@@ -174,7 +192,7 @@ impl<'a> Facts<'a> {
 
     /// True if a quorum of the listed voters serve and have this very list by their own state.
     pub fn quorum_agrees_on(&self, view: &ClusterView<'_>) -> bool {
-        let listed = view.voter_ids();
+        let listed = view.list.voter_ids();
         let agree = self
             .everyone()
             .filter(|(_, s)| listed.contains(&s.member_id) && s.voters.as_ref() == Some(&listed));
@@ -194,11 +212,16 @@ impl<'a> Facts<'a> {
         adoption::company(&self.observed.cluster, &self.observed.identity)
     }
 
+    /// What those of our members say that serve.
+    pub fn all_serving(&self) -> impl Iterator<Item = (Ordinal, &'a ServingMember)> {
+        self.observed.answers.keys().filter_map(|ordinal| Some((*ordinal, self.serving(*ordinal)?)))
+    }
+
     /// What every member says that serves, with its ordinal. A former member has none; one that answers for another cluster by
     /// now is none.
     fn everyone(&self) -> impl Iterator<Item = (Option<Ordinal>, &'a ServingMember)> {
         let cluster = self.observed.members.fresh().map(|list| list.cluster_id);
-        let ours = self.observed.answers.keys().filter_map(|o| Some((Some(*o), self.serving(*o)?)));
+        let ours = self.all_serving().map(|(ordinal, member)| (Some(ordinal), member));
         let former = self.observed.former.values().filter_map(|said| Some((None, said.fresh()?)));
         ours.chain(former.filter(move |(_, member)| Some(member.cluster_id) == cluster))
     }
@@ -294,9 +317,8 @@ impl<'a> Facts<'a> {
     /// ID of the cluster. The object's UID is the token, so a recreated cluster has another one, unless it takes up
     /// the volumes of the former. One that was joined had its ID before, and only its members know it.
     pub fn expected_cluster_id(&self) -> ClusterId {
-        let mut ours = self.observed.answers.keys().filter_map(|o| self.serving(*o));
-        let joined = self.cluster.spec.joined().and_then(|_| ours.next());
-        joined.map_or_else(|| cluster_id(&[self.seed_member_id()]), |member| member.cluster_id)
+        let joined = self.cluster.spec.joined().and_then(|_| self.all_serving().next());
+        joined.map_or_else(|| cluster_id(&[self.seed_member_id()]), |(_, member)| member.cluster_id)
     }
 
     /// What keeps a voter from being counted on, if anything does: it has to take part, to speak a contract that is known, to
@@ -336,7 +358,7 @@ impl<'a> Facts<'a> {
             Some(PodTrouble::ImagePull { image, message }) => {
                 Waiting::ImagePull { pod: name, image: image.clone(), message: message.clone() }
             }
-            Some(PodTrouble::Failing { message, .. }) => {
+            Some(PodTrouble::Failing { message }) => {
                 Waiting::PodFailing { pod: name, message: message.clone() }
             }
             None if pod.phase == PodPhase::Running

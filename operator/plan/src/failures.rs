@@ -41,9 +41,7 @@ impl fmt::Display for Attempt {
 /// Something that failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// When it failed.
     pub at: Timestamp,
-    /// What was attempted.
     pub attempted: Attempt,
     /// What came back.
     pub error: String,

@@ -45,10 +45,7 @@ pub enum Stage {
     /// Pods run, the cluster is not known to serve yet.
     Seeding,
     /// The cluster was seen serving.
-    Formed {
-        /// Its ID.
-        cluster_id: ClusterId,
-    },
+    Formed { cluster_id: ClusterId },
 }
 
 /// Where the beginning stands and what to do about it.
@@ -229,8 +226,7 @@ fn with_record(facts: &Facts<'_>, record: &IdentityRecord, expect: Expect) -> (S
 /// leader.
 fn proof_of_formation(facts: &Facts<'_>) -> bool {
     let expected = facts.expected_cluster_id();
-    let mut ordinals = facts.observed.answers.keys();
-    ordinals.any(|o| facts.serving(*o).is_some_and(|s| s.cluster_id == expected))
+    facts.all_serving().any(|(_, member)| member.cluster_id == expected)
 }
 
 fn formed(facts: &Facts<'_>, record: &IdentityRecord) -> IdentityRecord {
@@ -240,16 +236,22 @@ fn formed(facts: &Facts<'_>, record: &IdentityRecord) -> IdentityRecord {
 /// The record with its grant; one that was lost is written anew from what the first member proves.
 fn granted(facts: &Facts<'_>, record: &IdentityRecord) -> IdentityRecord {
     let claim_uid = facts.volume(SEED).map(|v| v.reference.uid.clone()).unwrap_or_default();
-    let grant = record.grant.clone().unwrap_or_else(|| Grant {
+    let origin = match facts.company() {
+        Some(_) => Origin::Joined { alone_since: None },
+        None => Origin::Observed { claim_uid },
+    };
+    let grant = record.grant.clone().unwrap_or_else(|| grant(facts, origin));
+    IdentityRecord { grant: Some(grant), ..record.clone() }
+}
+
+/// Permission to begin the cluster, given now.
+pub(crate) fn grant(facts: &Facts<'_>, origin: Origin) -> Grant {
+    Grant {
         cluster_id: facts.expected_cluster_id(),
         seed_member_id: facts.seed_member_id(),
-        origin: match facts.company() {
-            Some(_) => Origin::Joined { alone_since: None },
-            None => Origin::Observed { claim_uid },
-        },
+        origin,
         at: facts.observed.now,
-    });
-    IdentityRecord { grant: Some(grant), ..record.clone() }
+    }
 }
 
 fn create(facts: &Facts<'_>, record: &IdentityRecord, expect: Expect) -> Step {
@@ -290,13 +292,9 @@ fn give_grant(
     if granted && holds(pod, nonce, &TicketKind::Create) {
         return until_seen(facts, pod);
     }
-    let grant = Grant {
-        cluster_id: facts.expected_cluster_id(),
-        seed_member_id: facts.seed_member_id(),
-        origin: Origin::Created { pod_uid: pod.reference.uid.clone(), claim_uid, nonce: nonce.clone() },
-        at: facts.observed.now,
-    };
-    let record = IdentityRecord { grant: Some(grant), ..IdentityRecord::begun(&facts.cluster.token) };
+    let origin = Origin::Created { pod_uid: pod.reference.uid.clone(), claim_uid, nonce: nonce.clone() };
+    let record =
+        IdentityRecord { grant: Some(grant(facts, origin)), ..IdentityRecord::begun(&facts.cluster.token) };
     admit(facts, record, pod, nonce, TicketKind::Create, expect)
 }
 

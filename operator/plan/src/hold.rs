@@ -29,10 +29,7 @@ pub enum Hold<'a> {
     /// They have to be awake, all of them.
     Hibernation,
     /// A maintenance window has to open.
-    Window {
-        /// When it does.
-        until: Timestamp,
-    },
+    Window { until: Timestamp },
     /// A learner has to try it.
     Trial(Trial),
     /// A backup has to succeed.

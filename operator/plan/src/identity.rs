@@ -52,7 +52,6 @@ pub struct Grant {
     pub seed_member_id: MemberId,
     /// How it begins.
     pub origin: Origin,
-    /// When it was given.
     pub at: Timestamp,
 }
 
@@ -72,7 +71,6 @@ pub struct Recovery {
     pub operation_uid: String,
     /// Where the member is that goes on.
     pub survivor: Ordinal,
-    /// Its ID.
     pub member_id: MemberId,
     /// Claims of all other members at that time.
     pub claim_uids: BTreeSet<String>,
@@ -119,7 +117,6 @@ pub enum IdentityError {
     /// A key does not hold what it should.
     #[error("key {key} holds {value:?}, which is not {expected}")]
     Malformed {
-        /// The key.
         key: &'static str,
         /// What it holds.
         value: String,

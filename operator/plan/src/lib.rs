@@ -58,4 +58,4 @@ pub use plan::{Objects, Plan, PodMembers};
 pub use reading::Reading;
 pub use report::{Note, NoteKind, Report};
 pub use waiting::Waiting;
-pub use wanted::{operator_secret, wanted_backup_secrets, wanted_secrets, wanted_user_secrets};
+pub use wanted::{wanted_backup_secrets, wanted_secrets, wanted_user_secrets};

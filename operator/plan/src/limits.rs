@@ -36,6 +36,9 @@ pub const LEARNER_PATIENCE_SECONDS: i64 = 60;
 /// after a minute or more.
 pub const TICKET_PATIENCE_SECONDS: i64 = 6;
 
+/// Members that a cluster may ever have: those that a spec may ask for, and a learner on which an image is tried.
+pub const MEMBERS_MAX: u32 = 8;
+
 /// Versions of etcd whose clusters can be joined, as a kvnode reads their log and their snapshots.
 pub const JOINED_VERSIONS: [&str; 2] = ["3.6", "3.7"];
 

@@ -11,15 +11,9 @@ pub enum Maintenance {
     /// At any time: the spec names no window.
     Anytime,
     /// Now.
-    Open {
-        /// When the window opened.
-        since: Timestamp,
-    },
+    Open { since: Timestamp },
     /// Not now.
-    Closed {
-        /// When the next window opens.
-        until: Timestamp,
-    },
+    Closed { until: Timestamp },
 }
 
 impl Maintenance {
@@ -30,7 +24,7 @@ impl Maintenance {
         }
         let readable = windows.iter().filter_map(|window| {
             let clock = Clock::new(&window.schedule, &window.time_zone, now).ok()?;
-            Some((clock, SignedDuration::from_secs(window.duration_minutes.saturating_mul(60))))
+            Some((clock, SignedDuration::from_secs(window.duration_seconds)))
         });
         let clocks: Vec<(Clock, SignedDuration)> = readable.collect();
         // The first one that has not ended since.
@@ -74,14 +68,14 @@ mod tests {
         text.parse().unwrap()
     }
 
-    fn window(schedule: &str, duration_minutes: i64) -> MaintenanceWindow {
+    fn window(schedule: &str, duration_seconds: i64) -> MaintenanceWindow {
         let (schedule, time_zone) = (schedule.to_owned(), "Europe/Berlin".to_owned());
-        MaintenanceWindow { schedule, time_zone, duration_minutes }
+        MaintenanceWindow { schedule, time_zone, duration_seconds }
     }
 
     #[test]
     fn a_window_is_open_from_its_time_on_for_as_long_as_it_says() {
-        let windows = [window("0 2 * * SUN", 120), window("30 3 * * SUN,WED", 60)];
+        let windows = [window("0 2 * * SUN", 7200), window("30 3 * * SUN,WED", 3600)];
         let (open, closed) = (
             |since| Maintenance::Open { since: at(since) },
             |until| Maintenance::Closed { until: at(until) },
@@ -101,7 +95,7 @@ mod tests {
 
     #[test]
     fn a_window_that_opens_again_before_it_closes_is_always_open() {
-        let always = [window("* * * * *", 10)];
+        let always = [window("* * * * *", 600)];
         for now in ["2026-11-22T00:00:00Z", "2026-11-22T00:00:59Z", "2026-03-29T01:00:30Z"] {
             assert_eq!(Maintenance::at(at(now), &always).closed_until(), None, "{now}");
         }
@@ -109,7 +103,7 @@ mod tests {
 
     #[test]
     fn a_window_that_never_comes_is_refused() {
-        assert_eq!(check(&[window("0 2 29 2 *", 60)]), Ok(()));
-        assert!(check(&[window("0 2 29 2 *", 60), window("0 2 30 2 *", 60)]).is_err());
+        assert_eq!(check(&[window("0 2 29 2 *", 3600)]), Ok(()));
+        assert!(check(&[window("0 2 29 2 *", 3600), window("0 2 30 2 *", 3600)]).is_err());
     }
 }

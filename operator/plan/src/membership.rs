@@ -19,23 +19,23 @@ use crate::adoption;
 use crate::facts::{Facts, Step};
 use crate::formation;
 use crate::hibernation;
-use crate::ids::{ClusterId, Ordinal};
+use crate::ids::Ordinal;
 use crate::limits;
-use crate::observed::{ClusterView, Member, PodTrouble, PodView, VolumePhase, VolumeView};
+use crate::observed::{ClusterView, Member, PodTrouble, PodView, ServingMember, VolumePhase, VolumeView};
 use crate::plan::PodMembers;
 use crate::safety;
 use crate::waiting::{ScaleBack, Waiting};
 
 /// The next change of the membership.
-pub fn change(facts: &Facts<'_>, view: &ClusterView<'_>, cluster_id: ClusterId) -> Step {
+pub fn change(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
     let learner = match unfinished_learner(facts, view) {
         Learner::Step(step) => return step,
         learner => learner,
     };
-    let others: [fn(&Facts<'_>, &ClusterView<'_>, ClusterId) -> Step; 5] =
+    let others: [fn(&Facts<'_>, &ClusterView<'_>) -> Step; 5] =
         [disarm, stale_volume, lost_member, too_few, too_many];
     for other in others {
-        match (other(facts, view, cluster_id), &learner) {
+        match (other(facts, view), &learner) {
             (Step::Rest, _)
             | (Step::Wait(_), Learner::Stuck { .. } | Learner::Held)
             | (Step::Act(Action::AddLearner { .. }), Learner::Held) => {}
@@ -65,13 +65,9 @@ enum Learner {
     /// It goes on before anything else begins: to voter, or away.
     Step(Step),
     /// It only tries an image, and follows the others; it holds up nothing.
-    Follows {
-        /// The learner.
-        member: MemberRef,
-    },
+    Follows { member: MemberRef },
     /// Its pod cannot run; it holds up nothing.
     Stuck {
-        /// The learner.
         member: MemberRef,
         /// What keeps it.
         waiting: Waiting,
@@ -154,29 +150,27 @@ fn with_ticket<'a>(
 }
 
 fn promote_when_ready(facts: &Facts<'_>, ordinal: Ordinal, learner: &Member, applied: u64) -> Step {
-    let entries = facts.leading().map(|(_, leader)| leader.raft_index.saturating_sub(applied));
-    match entries {
-        // A short log is soon within reach of a learner that hears nothing; its vote would only cost quorum.
-        Some(behind)
-            if behind <= limits::LEARNER_LAG_ENTRIES
-                && learner.has_started()
-                && facts.participates(ordinal, learner) =>
-        {
-            Step::Act(Action::Promote { member: facts.member_ref(ordinal, learner.id) })
-        }
-        entries => Step::Wait(Waiting::LearnerBehind { member: facts.names().pod(ordinal.0), entries }),
+    let is_near =
+        |leader: &ServingMember| leader.raft_index.saturating_sub(applied) <= limits::LEARNER_LAG_ENTRIES;
+    // A short log is soon within reach of a learner that hears nothing; its vote would only cost quorum.
+    if facts.leading().is_some_and(|(_, leader)| is_near(leader))
+        && learner.has_started()
+        && facts.participates(ordinal, learner)
+    {
+        return Step::Act(Action::Promote { member: facts.member_ref(ordinal, learner.id) });
     }
+    Step::Wait(Waiting::LearnerBehind { member: facts.names().pod(ordinal.0) })
 }
 
 /// A member that was removed cannot be made equal to the others any more, but its alarm has them refuse writes. An alarm
 /// for all members together stays: only a human can tell whose data is right.
-fn disarm(facts: &Facts<'_>, view: &ClusterView<'_>, _: ClusterId) -> Step {
+fn disarm(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
     let former = facts.observed.corrupt.iter().find(|member| member.is_some() && !view.has(**member));
     former.map_or(Step::Rest, |member| Step::Act(Action::DisarmCorrupt { member: *member }))
 }
 
 /// A volume that cannot serve its member any more is taken out, so that a blank one can take its place.
-fn stale_volume(facts: &Facts<'_>, view: &ClusterView<'_>, _: ClusterId) -> Step {
+fn stale_volume(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
     for ordinal in (0..facts.places()).map(Ordinal) {
         let Some(volume) = facts.volume(ordinal) else { continue };
         let gone = facts.is_gone(ordinal);
@@ -223,7 +217,7 @@ fn is_of_no_member(facts: &Facts<'_>, view: &ClusterView<'_>, ordinal: Ordinal) 
 }
 
 /// A voter that has lost its data may never speak again under its ID: it is removed, and its ordinal joins anew.
-fn lost_member(facts: &Facts<'_>, view: &ClusterView<'_>, _: ClusterId) -> Step {
+fn lost_member(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
     let lost =
         view.voters().find_map(|(ordinal, member)| Some((ordinal, member, loss(facts, ordinal, member)?)));
     let Some((ordinal, member, why)) = lost else { return Step::Rest };
@@ -268,7 +262,7 @@ fn loss(facts: &Facts<'_>, ordinal: Ordinal, member: &Member) -> Option<RemovalR
     }
 }
 
-fn too_many(facts: &Facts<'_>, view: &ClusterView<'_>, _: ClusterId) -> Step {
+fn too_many(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
     let surplus = view.placed.iter().copied().filter(|(o, _)| o.0 >= facts.places()).collect();
     remove_one_of(facts, view, surplus, RemovalReason::ScaleDown, Keep::BelowTarget)
 }
@@ -332,7 +326,7 @@ fn lacking<'a>(facts: &Facts<'a>, view: &ClusterView<'a>) -> impl Iterator<Item 
 }
 
 /// The lowest ordinal that waits for a ticket joins; if none waits yet, the lowest that lacks is waited for.
-fn too_few(facts: &Facts<'_>, view: &ClusterView<'_>, cluster_id: ClusterId) -> Step {
+fn too_few(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
     let waiting = lacking(facts, view).find_map(|o| Some((o, facts.pod(o)?, facts.awaiting(o)?)));
     match (waiting, lacking(facts, view).next()) {
         // Before the cluster has one member more, every member knows where it may be.
@@ -345,7 +339,7 @@ fn too_few(facts: &Facts<'_>, view: &ClusterView<'_>, cluster_id: ClusterId) -> 
             nonce: nonce.clone(),
             peer_url: facts.names().peer_url(ordinal.0),
             cluster_uid: facts.cluster.token.clone(),
-            cluster_id,
+            cluster_id: view.list.cluster_id,
             may_hold_data: may_hold_data(facts),
         }),
         (None, Some(ordinal)) => Step::Wait(facts.wait_for_pod(ordinal)),

@@ -35,8 +35,7 @@ pub struct Plan {
 /// The full desired set, in the order it is applied. Apply destructures it without `..`.
 ///
 /// All but claims are applied server-side with field manager `kvnode-operator` and forced ownership,
-/// after checking that an existing object of the name is controlled by this cluster's UID
-/// (`resources::may_apply`).
+/// after checking that an existing object of the name is controlled by this cluster's UID.
 #[derive(Clone, Debug)]
 pub struct Objects {
     /// Claims whose owners are not as `deletionPolicy` says.
@@ -48,7 +47,6 @@ pub struct Objects {
     pub requested: Vec<Certificate>,
     /// Headless Service of the members.
     pub peer_service: Service,
-    /// Service of the clients.
     pub client_service: Service,
     /// Service by which the members' metrics are found.
     pub metrics_service: Service,
@@ -73,7 +71,6 @@ pub struct Objects {
 /// What a pod is to say in its annotation `kvnode.io/members`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodMembers {
-    /// The pod.
     pub pod: PodRef,
     /// How many ordinals may hold data.
     pub members: u32,
@@ -82,7 +79,6 @@ pub struct PodMembers {
 /// A claim that is to go with its cluster, or not to go with it any more.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClaimOwner {
-    /// The claim.
     pub claim: ClaimRef,
     /// The cluster. Other owners are left as they are.
     pub owner: OwnerReference,

@@ -32,8 +32,7 @@ pub fn step(facts: &Facts<'_>) -> Step {
     {
         return Step::Act(Action::Compact { revision });
     }
-    let mut serving = facts.observed.answers.keys().filter_map(|ordinal| facts.serving(*ordinal));
-    match (has_room(facts, leader), serving.all(|member| has_room(facts, member))) {
+    match (has_room(facts, leader), facts.all_serving().all(|(_, member)| has_room(facts, member))) {
         (true, true) => Step::Act(Action::DisarmNoSpace { member }),
         // Each member forgets at its own pace, and one that is still to be restarted has the former quota.
         (true, false) => Step::Wait(Waiting::Compaction),

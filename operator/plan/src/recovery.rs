@@ -123,7 +123,7 @@ fn let_go(facts: &Facts<'_>, recovery: &Recovery, nonce: &Nonce, kind: TicketKin
 pub fn close(facts: &Facts<'_>, view: &ClusterView<'_>, next: Step) -> Step {
     let Some(recovery) = open(facts) else { return next };
     let outcome = match &next {
-        _ if view.voter_ids() != [recovery.member_id] => RecoveryOutcome::QuorumReturned,
+        _ if view.list.voter_ids() != [recovery.member_id] => RecoveryOutcome::QuorumReturned,
         Step::Act(Action::Promote { .. }) | Step::Rest => RecoveryOutcome::Alone,
         Step::Act(_) | Step::Wait(_) => return next,
     };

@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use crds::Reason;
 use crds::backup::BackupPhase;
 use crds::cluster::BackupSource;
-use crds::names::TEMPLATE_HASH_ANNOTATION;
+use crds::store::BackupStore;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 
 use crate::action::{Action, Expect};
 use crate::facts::{Facts, Step};
-use crate::formation::{SEED, Stage, seed_lost};
+use crate::formation::{SEED, Stage, grant, seed_lost};
 use crate::identity::{Grant, IdentityRecord, Origin};
 use crate::limits;
-use crate::observed::{JobActivity, JobOutcome, JobView, PodTrouble, VolumeView};
-use crate::resources::{RestoreFrom, StoreSecret, may_apply_uid, restore_job, store_secrets, token_trouble};
+use crate::observed::{JobActivity, JobOutcome, JobView, PodTrouble, Settings, VolumeView};
+use crate::resources::{RestoreFrom, StoreSecret, restore_job, store_secrets, token_trouble};
 use crate::waiting::Waiting;
 
 /// The next step of a restore that is not known to have succeeded.
@@ -49,19 +49,17 @@ pub(crate) fn step(facts: &Facts<'_>, record: &IdentityRecord, expect: Expect) -
     }
 }
 
-fn lingers(facts: &Facts<'_>, job: &JobView) -> bool {
-    let ours = may_apply_uid(job.owner_uid.as_deref(), &job.name, &facts.cluster.uid).is_ok();
-    ours && job.activity == JobActivity::Lingering && !job.terminating
+fn is_ours(facts: &Facts<'_>, job: &JobView) -> bool {
+    job.owner_uid.as_ref() == Some(&facts.cluster.uid)
 }
 
-/// True for a Job of a former spec that is not at work: the correction of what keeps it from starting must reach it. One
-/// that is at work goes on.
+fn lingers(facts: &Facts<'_>, job: &JobView) -> bool {
+    is_ours(facts, job) && job.activity == JobActivity::Lingering && !job.terminating
+}
+
 fn is_outdated(facts: &Facts<'_>, job: &JobView) -> bool {
     let Ok(from) = source(facts) else { return false };
-    let Ok(wanted) = restore_job(facts.cluster, &facts.observed.settings, &from) else { return false };
-    let annotations = wanted.metadata.annotations.unwrap_or_default();
-    job.activity == JobActivity::Idle
-        && annotations.get(TEMPLATE_HASH_ANNOTATION) != job.template_hash.as_ref()
+    restore_job(facts.cluster, &facts.observed.settings, &from).is_ok_and(|wanted| job.is_outdated(&wanted))
 }
 
 fn for_claim(facts: &Facts<'_>) -> Waiting {
@@ -71,13 +69,9 @@ fn for_claim(facts: &Facts<'_>) -> Waiting {
 
 /// Recorded before the Job exists, so that a data directory never exists without a record of it.
 fn begin(facts: &Facts<'_>, claim: &VolumeView, expect: Expect) -> Action {
-    let grant = Grant {
-        cluster_id: facts.expected_cluster_id(),
-        seed_member_id: facts.seed_member_id(),
-        origin: Origin::Restored { claim_uid: claim.reference.uid.clone() },
-        at: facts.observed.now,
-    };
-    let record = IdentityRecord { grant: Some(grant), ..IdentityRecord::begun(&facts.cluster.token) };
+    let origin = Origin::Restored { claim_uid: claim.reference.uid.clone() };
+    let record =
+        IdentityRecord { grant: Some(grant(facts, origin)), ..IdentityRecord::begun(&facts.cluster.token) };
     Action::RecordIdentity { record: Box::new(record), expect }
 }
 
@@ -91,7 +85,7 @@ fn with_job(
     if job.terminating {
         return restoring(Step::Wait(Waiting::Terminating { object: format!("Job {}", job.name) }));
     }
-    if may_apply_uid(job.owner_uid.as_deref(), &job.name, &facts.cluster.uid).is_err() {
+    if !is_ours(facts, job) {
         let message =
             format!("Job {} exists and is not this cluster's; delete it or use another name", job.name);
         return restoring(Step::Wait(Waiting::Human { message, reason: Reason::ObjectNotOwned }));
@@ -110,17 +104,14 @@ fn with_job(
         JobOutcome::Running if is_outdated(facts, job) => restoring(Step::Act(delete())),
         JobOutcome::Running => restoring(Step::Wait(running(job, facts.observed.now))),
         JobOutcome::Failed => {
-            let due = job
-                .ended_at
-                .is_none_or(|at| seconds_since(at, facts.observed.now) >= limits::RESTORE_RETRY_SECONDS);
+            let due =
+                job.ended_at.is_none() || facts.seconds_since(job.ended_at) >= limits::RESTORE_RETRY_SECONDS;
             // The obstacle may be one that can be seen from here; then the next try waits for it.
             match (due, source(facts)) {
                 (true, Ok(_)) => restoring(Step::Act(delete())),
                 (true, Err(waiting)) => restoring(Step::Wait(waiting)),
                 (false, _) => {
-                    let said = job.said.clone().or_else(|| job.failure.clone());
-                    let failure = Some(said.unwrap_or_else(|| "it gave no reason".to_owned()));
-                    restoring(Step::Wait(Waiting::Restore { job: name, failure }))
+                    restoring(Step::Wait(Waiting::Restore { job: name, failure: Some(job.error()) }))
                 }
             }
         }
@@ -128,11 +119,11 @@ fn with_job(
 }
 
 fn running(job: &JobView, now: Timestamp) -> Waiting {
-    if let Some(refusal) = job.refusal.as_ref().filter(|refusal| job.lacks_pod && refusal.lasts(now)) {
+    if let Some(refusal) = job.refused(now) {
         let message = format!(
-            "the pod of Job {} cannot be created: {}; raise the quota or correct the policy that refuses it, or set \
+            "the pod of Job {} cannot be created: {refusal}; raise the quota or correct the policy that refuses it, or set \
              spec.jobTemplate so that it is admitted; it is tried again by itself",
-            job.name, refusal.message
+            job.name
         );
         return Waiting::RestoreSource { message, reason: Reason::PodRefused };
     }
@@ -160,10 +151,6 @@ fn running(job: &JobView, now: Timestamp) -> Waiting {
     }
 }
 
-fn seconds_since(at: Timestamp, now: Timestamp) -> i64 {
-    now.as_second() - at.as_second()
-}
-
 /// The stored object to restore, or what is missing.
 pub(crate) fn source(facts: &Facts<'_>) -> Result<RestoreFrom, Waiting> {
     let Some(from_backup) = facts.cluster.spec.restored_from() else {
@@ -172,15 +159,10 @@ pub(crate) fn source(facts: &Facts<'_>) -> Result<RestoreFrom, Waiting> {
         return Err(Waiting::RestoreSource { message, reason: Reason::BackupMissing });
     };
     let from = resolve(facts, from_backup)?;
-    if let Some(message) = token_trouble(&from.store, facts.observed.settings.token_endpoints) {
-        return Err(Waiting::RestoreSource { message, reason: Reason::InvalidSpec });
+    match store_trouble(&from.store, &facts.observed.settings, &facts.observed.secrets) {
+        Some((reason, message)) => Err(Waiting::RestoreSource { message, reason }),
+        None => Ok(from),
     }
-    for secret in store_secrets(&from.store) {
-        if let Some((reason, message)) = secret_trouble(&secret, &facts.observed.secrets) {
-            return Err(Waiting::RestoreSource { message, reason });
-        }
-    }
-    Ok(from)
 }
 
 fn resolve(facts: &Facts<'_>, source: &BackupSource) -> Result<RestoreFrom, Waiting> {
@@ -234,11 +216,18 @@ fn resolve(facts: &Facts<'_>, source: &BackupSource) -> Result<RestoreFrom, Wait
     }
 }
 
-/// What is wrong with a Secret that a store names, if something is.
-pub(crate) fn secret_trouble(
-    wanted: &StoreSecret,
+/// What keeps a Job from reaching a store, as far as that shows before.
+pub(crate) fn store_trouble(
+    store: &BackupStore,
+    settings: &Settings,
     secrets: &BTreeMap<String, Secret>,
 ) -> Option<(Reason, String)> {
+    let token = token_trouble(store, settings.token_endpoints).map(|message| (Reason::InvalidSpec, message));
+    token.or_else(|| store_secrets(store).iter().find_map(|wanted| secret_trouble(wanted, secrets)))
+}
+
+/// What is wrong with a Secret that a store names, if something is.
+fn secret_trouble(wanted: &StoreSecret, secrets: &BTreeMap<String, Secret>) -> Option<(Reason, String)> {
     let name = &wanted.name;
     let keys = wanted.keys.join(", ");
     let Some(secret) = secrets.get(name) else {

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use jiff::Timestamp;
 
-use crate::action::{Action, RestartReason};
+use crate::action::Action;
 use crate::facts::{Facts, Step};
 use crate::ids::Ordinal;
 use crate::membership::{Keep, hand_over};
@@ -54,7 +54,7 @@ pub fn restart_stuck(facts: &Facts<'_>, wanted_hash: &str) -> Step {
     let mut stuck = of_another_template(facts, wanted_hash).into_iter();
     let stuck =
         stuck.find(|pod| pod.container == ContainerState::Stopped && facts.answer(pod.ordinal).is_none());
-    stuck.map_or(Step::Rest, |pod| Step::Act(restart(pod)))
+    stuck.map_or(Step::Rest, restart)
 }
 
 /// A pod that is about to end or, made from the wished-for template, about to start. One with a trouble is about to do
@@ -103,7 +103,7 @@ pub fn restart_without_quorum(facts: &Facts<'_>, wanted_hash: &str) -> Step {
     }
     let mut candidates = of_another_template(facts, wanted_hash);
     candidates.retain(|pod| pod.container == ContainerState::Running);
-    candidates.last().map_or(Step::Rest, |pod| Step::Act(restart(pod)))
+    candidates.last().map_or(Step::Rest, |pod| restart(pod))
 }
 
 /// An outdated pod that may be what the membership waits for: its member has no vote, or is none yet, so the quorum does
@@ -117,7 +117,7 @@ pub fn restart_voteless(facts: &Facts<'_>, view: &ClusterView<'_>, wanted_hash: 
     let mut candidates = outdated(facts, wanted_hash).into_iter();
     let found = candidates
         .find(|pod| pod.container == ContainerState::Running && !pod.terminating && !votes(pod.ordinal));
-    found.map_or(Step::Rest, |pod| Step::Act(restart(pod)))
+    found.map_or(Step::Rest, restart)
 }
 
 /// The next working pod to restart, when membership is at rest.
@@ -138,12 +138,12 @@ pub fn restart_next(facts: &Facts<'_>, view: &ClusterView<'_>, wanted_hash: &str
         (works, Some(p.ordinal) == leader, p.ready, Reverse(p.ordinal))
     });
     let Some(pod) = candidates.first() else { return Step::Rest };
-    let Some(member) = view.at(pod.ordinal) else { return Step::Act(restart(pod)) };
+    let Some(member) = view.at(pod.ordinal) else { return restart(pod) };
     // Neither the operator nor its kubelet finds it at work, and the others do without it: it need not wait for another that
     // does not work either.
     let works = participates(facts, view, pod.ordinal) || pod.container == ContainerState::Ready;
     if !works && safety::is_spared(facts, view, member) {
-        return Step::Act(restart(pod));
+        return restart(pod);
     }
     // What works waits for a maintenance window.
     if works && facts.maintenance().closed_until().is_some() {
@@ -155,7 +155,7 @@ pub fn restart_next(facts: &Facts<'_>, view: &ClusterView<'_>, wanted_hash: &str
     if Some(pod.ordinal) == leader && view.voter_count() > 1 {
         return hand_over(facts, view, (Some(pod.ordinal), member), Keep::Any);
     }
-    Step::Act(restart(pod))
+    restart(pod)
 }
 
 /// When the members that have a former template may be restarted, if that waits for a maintenance window.
@@ -168,6 +168,7 @@ fn participates(facts: &Facts<'_>, view: &ClusterView<'_>, ordinal: Ordinal) -> 
     view.at(ordinal).is_some_and(|m| facts.participates(ordinal, m))
 }
 
-fn restart(pod: &PodView) -> Action {
-    Action::DeletePod { pod: pod.reference.clone(), why: RestartReason::TemplateChanged }
+/// Has a pod made anew from the template of now.
+pub fn restart(pod: &PodView) -> Step {
+    Step::Act(Action::DeletePod { pod: pod.reference.clone() })
 }

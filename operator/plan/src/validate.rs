@@ -65,7 +65,6 @@ pub struct ValidatedCluster {
     pub version: Option<Version>,
     /// Why the members keep their image although another version is asked for, if they do.
     pub kept: Option<Kept>,
-    /// Whether anything may be changed.
     pub mode: Mode,
     /// Value of the restart annotation.
     pub restarted_at: Option<String>,
@@ -160,10 +159,7 @@ fn as_written(cluster: &EtcdCluster, settings: &Settings) -> ValidatedCluster {
     };
     let image = spec.image.as_ref().or_else(|| settings.image_of(version?)).cloned().unwrap_or_default();
     ValidatedCluster {
-        names: ClusterNames::new(
-            meta.namespace.as_deref().unwrap_or_default(),
-            meta.name.as_deref().unwrap_or_default(),
-        ),
+        names: cluster.names(),
         token: cluster.token().unwrap_or_default().to_owned(),
         uid,
         generation: meta.generation,

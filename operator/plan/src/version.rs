@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use crate::observed::{Observed, ServingMember};
+use crate::observed::{Observed, serving_members};
 use crate::resources::remembered_image;
 use crate::validate::{Invalid, Mode, ValidatedCluster};
 
@@ -60,17 +60,16 @@ pub(crate) fn settle(cluster: &mut ValidatedCluster, observed: &Observed) {
 /// That of the members: the oldest of those that answer, or else the one that they last told.
 fn of_members(observed: &Observed) -> Option<Version> {
     let told = || Version::read(observed.cluster.status.as_ref()?.version.as_ref()?);
-    serving(observed).filter_map(|member| Version::read(&member.version)).min().or_else(told)
-}
-
-fn serving(observed: &Observed) -> impl Iterator<Item = &ServingMember> {
-    observed.answers.values().filter_map(|answer| answer.fresh()?.serving())
+    serving_members(&observed.answers)
+        .filter_map(|(_, member)| Version::read(&member.version))
+        .min()
+        .or_else(told)
 }
 
 /// Whether a version can read the data of all members that answer.
 pub(crate) fn is_readable_for(observed: &Observed, version: Version) -> bool {
-    let mut members = serving(observed).peekable();
-    members.peek().is_some() && members.all(|member| member.storage == Some(version))
+    let mut members = serving_members(&observed.answers).peekable();
+    members.peek().is_some() && members.all(|(_, member)| member.storage == Some(version))
 }
 
 fn kept(cluster: &ValidatedCluster, observed: &Observed, members: Option<Version>) -> Option<Kept> {

@@ -8,140 +8,64 @@ use crds::cluster::JoinUntil;
 use crate::observed::Resize;
 use crate::version::Version;
 
-/// What the cluster waits for, naming the thing.
+/// What the cluster waits for, naming the thing. A `message` has the words of the part of Kubernetes that tells of it, or says what is
+/// wrong and what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Waiting {
     /// A pod does not exist yet.
-    PodMissing {
-        /// Its name.
-        pod: String,
-    },
+    PodMissing { pod: String },
     /// The API server refuses to create a pod, or what it needs.
-    PodRefused {
-        /// Its name.
-        pod: String,
-        /// The API server's words.
-        message: String,
-    },
+    PodRefused { pod: String, message: String },
     /// A pod exists and its containers do not run yet.
-    PodPending {
-        /// Its name.
-        pod: String,
-    },
+    PodPending { pod: String },
     /// The member in a pod takes part, and Kubernetes does not send clients to it yet.
-    PodNotReady {
-        /// Its name.
-        pod: String,
-    },
+    PodNotReady { pod: String },
     /// No node takes a pod.
-    Unschedulable {
-        /// Its name.
-        pod: String,
-        /// The scheduler's words.
-        message: String,
-    },
+    Unschedulable { pod: String, message: String },
     /// An image cannot be pulled.
-    ImagePull {
-        /// Pod or Job that needs it.
-        pod: String,
-        /// The image.
-        image: String,
-        /// The kubelet's words.
-        message: String,
-    },
+    ImagePull { pod: String, image: String, message: String },
     /// A container ends again and again.
-    PodFailing {
-        /// Its pod.
-        pod: String,
-        /// The kubelet's words.
-        message: String,
-    },
+    PodFailing { pod: String, message: String },
     /// A member waits for what its siblings know before it takes part.
-    Asking {
-        /// The member.
-        member: String,
-        /// Who has not answered.
-        unanswered: Vec<String>,
-    },
+    Asking { member: String, unanswered: Vec<String> },
     /// A member speaks a version of the contract that this operator does not know.
-    UnknownContract {
-        /// The member.
-        member: String,
-        /// The version.
-        version: u32,
-    },
+    UnknownContract { member: String, version: u32 },
     /// The storage class is not there.
     StorageClass {
         /// Its name; `None` if there is no default class.
         name: Option<String>,
     },
     /// A claim has no volume yet.
-    VolumePending {
-        /// The claim.
-        claim: String,
-    },
+    VolumePending { claim: String },
     /// A pod or claim is being deleted.
     Terminating {
         /// Kind and name.
         object: String,
     },
     /// The StatefulSet still makes pods from the former template.
-    Template {
-        /// The set.
-        set: String,
-    },
+    Template { set: String },
     /// A pod has its ticket, or its data, and does not answer yet.
-    MemberStarting {
-        /// The member.
-        member: String,
-        /// Why it cannot be reached, if something was said.
-        error: Option<String>,
-    },
+    MemberStarting { member: String, error: Option<String> },
     /// A voter takes part and has not caught up.
-    MemberBehind {
-        /// The member.
-        member: String,
-    },
+    MemberBehind { member: String },
     /// A volume has been asked to grow and has not grown yet.
-    VolumeGrowing {
-        /// The claim.
-        claim: String,
-        /// The size that was asked for.
-        size: String,
-        /// What it waits for.
-        resize: Resize,
-    },
+    VolumeGrowing { claim: String, size: String, resize: Resize },
     /// A member has no room for its log, and waits for it.
-    VolumeFull {
-        /// The member.
-        member: String,
-    },
+    VolumeFull { member: String },
     /// Former revisions are compacted, and members still free their space.
     Compaction,
     /// The operator reaches too few members to say anything, and Kubernetes takes them for ready.
     Unseen {
         /// Their pods.
         ready: Vec<String>,
-        /// What came back.
         error: String,
     },
     /// A member's data cannot be read by an older version of etcd yet.
-    Downgrade {
-        /// The member.
-        member: String,
-        /// The version.
-        version: Version,
-    },
+    Downgrade { member: String, version: Version },
     /// A learner has not caught up.
-    LearnerBehind {
-        /// The learner.
-        member: String,
-        /// Log entries it lacks; `None` if it cannot be asked.
-        entries: Option<u64>,
-    },
+    LearnerBehind { member: String },
     /// A change would leave too few members.
     Quorum {
-        /// What would be changed.
         change: String,
         /// Members that have to come back first.
         missing: Vec<String>,
@@ -154,71 +78,31 @@ pub enum Waiting {
         blank: Vec<String>,
         /// Members that quorum takes, where fewer than that may still have data: then waiting does not help.
         beyond_reach: Option<usize>,
-        /// What came back.
         error: String,
         /// Why the API server refuses their pods, if it does.
         refusal: Option<String>,
         /// How to get back the pods that the StatefulSet was told not to run.
         scale_back: Option<Box<ScaleBack>>,
     },
-    /// Every member has its certificates except these.
-    Certificates {
-        /// What is wrong, with the Secret's name and the next step.
-        message: String,
-        /// Its reason.
-        reason: Reason,
-    },
-    /// The restore Job runs.
-    Restore {
-        /// The Job.
-        job: String,
-        /// The last failure, if an attempt failed.
-        failure: Option<String>,
-    },
-    /// A backup has to succeed first.
-    Backup {
-        /// What it is made before.
-        risk: Risk,
-        /// The backup.
-        backup: String,
-        /// The schedule that it is made by.
-        schedule: String,
-        /// Why it failed, if it did.
-        failure: Option<String>,
-    },
+    /// A certificate is missing or no good.
+    Certificates { message: String, reason: Reason },
+    /// The restore Job runs. `failure` is that of an attempt before, if there was one.
+    Restore { job: String, failure: Option<String> },
+    /// A backup has to succeed first, by this schedule. `failure` says why it did not.
+    Backup { risk: Risk, backup: String, schedule: String, failure: Option<String> },
     /// The backup to restore from is not there or not ready.
-    RestoreSource {
-        /// What is wrong and what to do.
-        message: String,
-        /// Its reason.
-        reason: Reason,
-    },
+    RestoreSource { message: String, reason: Reason },
     /// Authentication would lock a user out.
     User {
         /// The `EtcdUser` that is not ready yet.
         user: String,
     },
     /// The cluster to join is not as it has to be, or cannot be left now.
-    Joining {
-        /// What is wrong and what to do.
-        message: String,
-        /// Its reason.
-        reason: Reason,
-    },
+    Joining { message: String, reason: Reason },
     /// The members have joined a cluster as far as they are to, and its former members are still there.
-    Beside {
-        /// The former members.
-        former: Vec<String>,
-        /// How far they are to go.
-        until: JoinUntil,
-    },
+    Beside { former: Vec<String>, until: JoinUntil },
     /// The cluster cannot go on without a human.
-    Human {
-        /// What is wrong and what to do.
-        message: String,
-        /// Its reason.
-        reason: Reason,
-    },
+    Human { message: String, reason: Reason },
 }
 
 /// What a backup is made before.
@@ -432,8 +316,8 @@ impl fmt::Display for Waiting {
             | Self::Restore { .. }
             | Self::User { .. }
             | Self::Unseen { .. } => self.fmt_unheard(f),
-            // Without the number: it changes all the time, and this text is written to status.
-            Self::LearnerBehind { member, .. } => {
+            // Not by how much: that changes all the time, and this text is written to status.
+            Self::LearnerBehind { member } => {
                 write!(f, "waiting for learner {member} to catch up with the leader")
             }
             Self::Quorum { change, missing } => {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use crds::names::ClusterNames;
 use crds::{EtcdBackup, EtcdCluster, EtcdUser};
 
 use crate::pki;
@@ -12,7 +11,7 @@ use crate::user::secret_names;
 /// Names of the Secrets `Observed.secrets` should hold for a cluster: its own, those of `spec.tls`, and those of the cluster it joins
 /// or the store it begins from. `source` is the `EtcdBackup` that `spec.bootstrap` names, if it exists.
 pub fn wanted_secrets(cluster: &EtcdCluster, source: Option<&EtcdBackup>) -> Vec<String> {
-    let mut wanted: BTreeSet<String> = pki::secrets(cluster, &names(cluster)).into_iter().collect();
+    let mut wanted: BTreeSet<String> = pki::secrets(cluster).into_iter().collect();
     let auth = cluster.spec.auth.as_ref().and_then(|auth| auth.root_password_secret_ref.as_ref());
     wanted.extend(auth.map(|secret| secret.name.clone()));
     wanted.extend(cluster.spec.joined().map(|join| join.client_secret_ref.name.clone()));
@@ -32,7 +31,7 @@ pub fn wanted_backup_secrets(backup: &EtcdBackup, cluster: Option<&EtcdCluster>)
     }
     let mut wanted: BTreeSet<String> =
         store_secrets(&backup.spec.store).into_iter().map(|secret| secret.name).collect();
-    wanted.extend(cluster.map(operator_secret));
+    wanted.extend(cluster.map(|cluster| cluster.names().operator_secret()));
     wanted.into_iter().collect()
 }
 
@@ -44,20 +43,9 @@ pub fn wanted_user_secrets(user: &EtcdUser, cluster: Option<&EtcdCluster>) -> Ve
         return Vec::new();
     }
     if let Some(cluster) = cluster.filter(|cluster| cluster.spec.tls.is_none()) {
-        wanted.extend([operator_secret(cluster), names(cluster).ca_secret()]);
+        wanted.extend([cluster.names().operator_secret(), cluster.names().ca_secret()]);
     }
     wanted
-}
-
-/// The Secret with which the operator and its Jobs reach a cluster's members.
-pub fn operator_secret(cluster: &EtcdCluster) -> String {
-    names(cluster).operator_secret()
-}
-
-/// Names of a cluster's objects.
-pub(crate) fn names(cluster: &EtcdCluster) -> ClusterNames {
-    let meta = &cluster.metadata;
-    ClusterNames::new(meta.namespace.as_deref().unwrap_or_default(), meta.name.as_deref().unwrap_or_default())
 }
 
 #[cfg(test)]

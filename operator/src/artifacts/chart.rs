@@ -5,14 +5,37 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
+use k8s_openapi::api::admissionregistration::v1::{
+    ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding,
+};
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::core::v1::{ConfigMap, Service, ServiceAccount};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, Role, RoleBinding};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::policy::{Write, rendered, with};
-use super::repository;
 use super::watching::{text, yaml};
+use super::{read, repository};
 
 /// The version of the operator, and of all that is released with it.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Values with which the chart makes every object that it can make.
+const EVERYTHING: [&str; 9] = [
+    "commonAnnotations.owner=me",
+    "commonLabels.team=we",
+    "metrics.dashboards.enabled=true",
+    "metrics.podMonitor.enabled=true",
+    "metrics.rules.enabled=true",
+    "metrics.serviceMonitor.enabled=true",
+    "networkPolicy.enabled=true",
+    "podDisruptionBudget.enabled=true",
+    "watchNamespaces={a,b}",
+];
 
 /// The chart's objects with these values; `None` where helm is not installed and not required.
 pub(super) fn objects(values: &[&str]) -> Option<Vec<Value>> {
@@ -54,6 +77,67 @@ pub(super) fn tool(name: &str) -> Option<PathBuf> {
 
 pub(super) fn of_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
     objects.iter().filter(|object| object["kind"] == kind).collect()
+}
+
+#[test]
+fn labels_and_annotations_for_all_objects_reach_each_of_them() {
+    let Some(objects) = objects(&EVERYTHING) else { return };
+    for object in &objects {
+        let metadata = &object["metadata"];
+        let has_both = metadata["labels"]["team"] == "we" && metadata["annotations"]["owner"] == "me";
+        assert!(has_both, "{} {}", object["kind"], metadata["name"]);
+    }
+}
+
+/// What Kubernetes takes of an object: the fields that its kind has.
+fn taken<T: DeserializeOwned + Serialize>(object: &Value) -> Value {
+    let object: T = serde_json::from_value(object.clone()).unwrap();
+    serde_json::to_value(object).unwrap()
+}
+
+#[test]
+fn no_object_has_a_field_that_kubernetes_does_not_know() {
+    let Some(objects) = objects(&EVERYTHING) else { return };
+    for object in &objects {
+        let taken = match text(&object["kind"]) {
+            "ClusterRole" => taken::<ClusterRole>(object),
+            "ClusterRoleBinding" => taken::<ClusterRoleBinding>(object),
+            "ConfigMap" => taken::<ConfigMap>(object),
+            "Deployment" => taken::<Deployment>(object),
+            "NetworkPolicy" => taken::<NetworkPolicy>(object),
+            "PodDisruptionBudget" => taken::<PodDisruptionBudget>(object),
+            "Role" => taken::<Role>(object),
+            "RoleBinding" => taken::<RoleBinding>(object),
+            "Service" => taken::<Service>(object),
+            "ServiceAccount" => taken::<ServiceAccount>(object),
+            "ValidatingAdmissionPolicy" => taken::<ValidatingAdmissionPolicy>(object),
+            "ValidatingAdmissionPolicyBinding" => taken::<ValidatingAdmissionPolicyBinding>(object),
+            // The Prometheus operator defines these.
+            "PodMonitor" | "PrometheusRule" | "ServiceMonitor" => continue,
+            other => panic!("{other} is not known here"),
+        };
+        assert_eq!(taken, *object);
+    }
+}
+
+/// Values that a schema accepts and that are not there.
+fn without_effect(above: &str, schema: &Value, values: &Value) -> Vec<String> {
+    let mut found = Vec::new();
+    for (name, schema) in schema["properties"].as_object().into_iter().flatten() {
+        let (path, value) = (format!("{above}{name}"), &values[name]);
+        match value {
+            Value::Null => found.push(path),
+            _ => found.extend(without_effect(&format!("{path}."), schema, value)),
+        }
+    }
+    found
+}
+
+#[test]
+fn every_value_that_is_accepted_is_there() {
+    let schema = serde_json::from_str(&read("charts/kvnode-operator/values.schema.json")).unwrap();
+    // Helm gives charts inside of others this one.
+    assert_eq!(without_effect("", &schema, &yaml("charts/kvnode-operator/values.yaml")), ["global"]);
 }
 
 /// Namespaces of the roles that give rights to Secrets; cluster-wide ones have none.
@@ -135,9 +219,39 @@ fn one_manifest_installs_the_chart_in_a_namespace_of_its_own() {
 }
 
 #[test]
+fn a_bundle_installs_what_the_chart_does() {
+    if tool("helm").is_none() {
+        return;
+    }
+    let (release, folder) = (repository().join("kind/release"), tempfile::tempdir().unwrap());
+    let written = Command::new(release.join("bundle.sh")).arg(folder.path()).output().unwrap();
+    assert!(written.status.success(), "{}", String::from_utf8_lossy(&written.stderr));
+    let manifests = folder.path().join("manifests");
+    let bundle = fs::read_to_string(manifests.join("kvnode-operator.clusterserviceversion.yaml")).unwrap();
+    let bundle = serde_saphyr::from_str::<Value>(&bundle).unwrap();
+
+    let values = repository().join("charts/kvnode-operator/values/openshift.yaml");
+    let chart = printed(Command::new(release.join("manifest.sh")).arg("--values").arg(values));
+    let installs = &bundle["spec"]["install"]["spec"];
+    let deployment = of_kind(&chart, "Deployment")[0];
+    assert_eq!(installs["deployments"][0]["spec"], deployment["spec"]);
+    for (rights, kind) in [("permissions", "Role"), ("clusterPermissions", "ClusterRole")] {
+        assert_eq!(installs[rights][0]["rules"], of_kind(&chart, kind)[0]["rules"], "{rights}");
+    }
+    let owned = bundle["spec"]["customresourcedefinitions"]["owned"].as_array().unwrap();
+    assert_eq!(owned.len(), crds::all().len());
+    for kind in owned {
+        let definition = manifests.join(format!("{}.yaml", text(&kind["name"])));
+        assert!(definition.is_file(), "{} is missing", definition.display());
+    }
+}
+
+#[test]
 fn artifact_hub_is_told_what_the_chart_has() {
     let chart = yaml("charts/kvnode-operator/Chart.yaml");
     assert_eq!((text(&chart["version"]), text(&chart["appVersion"])), (VERSION, VERSION));
+    let (_, icon) = text(&chart["icon"]).split_once("/main/").unwrap();
+    assert!(repository().join(icon).is_file(), "{icon} does not exist");
     let told = |what: &str| -> Vec<Value> {
         serde_saphyr::from_str(text(&chart["annotations"][format!("artifacthub.io/{what}")])).unwrap()
     };
@@ -205,5 +319,8 @@ fn monitors_and_alerts_find_what_they_are_for() {
     assert!(scrapes(monitor, "podMetricsEndpoints", &members["metadata"]["labels"], ports));
     assert_eq!(monitor["spec"]["namespaceSelector"], json!({"matchNames": ["a"]}));
     let rules = of_kind(&objects, "PrometheusRule")[0].to_string();
-    assert!(rules.contains("KvnodeQuorumLost") && !rules.contains("RUNBOOK_URL"), "{rules}");
+    assert!(rules.contains("KvnodeQuorumLost"), "{rules}");
+    for place in ["RUNBOOK_URL", "OPERATOR_NAMESPACE"] {
+        assert!(!rules.contains(place), "nothing stands in for {place}");
+    }
 }

@@ -1,39 +1,55 @@
-//! The chart's admission policy, evaluated with the objects that the operator makes and with what a thief of its token
-//! would make of them.
+//! The chart's admission policies. The operator's own is evaluated with the objects that the operator makes and with what a thief
+//! of its token would make of them; the one for all others with what a person does by mistake.
 
 use cel::{Context, Program, Value as Answer};
 use serde_json::{Value, json};
 
+use super::chart::{objects, of_kind};
 use super::read;
 
 /// A write, as admission sees it.
+#[derive(Default)]
 pub(super) struct Write {
     resource: &'static str,
     operation: &'static str,
     namespace: &'static str,
+    user: String,
     object: Value,
     before: Value,
+    /// The cluster with which a policy for all clusters is evaluated.
+    cluster: Value,
 }
 
 impl Write {
     pub(super) fn create(resource: &'static str, object: &Value) -> Self {
         let (object, before) = (object.clone(), Value::Null);
-        Self { resource, operation: "CREATE", namespace: "db", object, before }
+        Self { resource, operation: "CREATE", namespace: "db", object, before, ..Self::default() }
     }
 
     pub(super) fn update(resource: &'static str, before: &Value, object: &Value) -> Self {
         let (object, before) = (object.clone(), before.clone());
-        Self { resource, operation: "UPDATE", namespace: "db", object, before }
+        Self { resource, operation: "UPDATE", namespace: "db", object, before, ..Self::default() }
     }
 
     fn delete(resource: &'static str, before: &Value) -> Self {
         let (object, before) = (Value::Null, before.clone());
-        Self { resource, operation: "DELETE", namespace: "db", object, before }
+        Self { resource, operation: "DELETE", namespace: "db", object, before, ..Self::default() }
     }
 
     /// The same write in another namespace; in none if it is empty.
     pub(super) fn inside(self, namespace: &'static str) -> Self {
         Self { namespace, ..self }
+    }
+
+    /// The same write by this user, where there is this cluster.
+    fn by(self, user: &str, cluster: &Value) -> Self {
+        Self { user: user.to_owned(), cluster: cluster.clone(), ..self }
+    }
+
+    /// True if a policy is about such a write.
+    fn concerns(&self, policy: &Value) -> bool {
+        let conditions = policy["matchConditions"].as_array().unwrap();
+        conditions.iter().all(|condition| matches!(self.evaluate(condition, &json!({})), Answer::Bool(true)))
     }
 
     /// The message of the first rule of every installation that refuses it.
@@ -46,7 +62,7 @@ impl Write {
     /// The message of the first of these rules that refuses it.
     pub(super) fn refused_by(&self, rules: &Value) -> Option<String> {
         let mut variables = json!({});
-        for variable in rules["variables"].as_array().unwrap() {
+        for variable in rules["variables"].as_array().into_iter().flatten() {
             let value = self.evaluate(variable, &variables);
             variables[variable["name"].as_str().unwrap()] = value.json().unwrap();
         }
@@ -60,7 +76,9 @@ impl Write {
 
     fn evaluate(&self, rule: &Value, variables: &Value) -> Answer {
         let mut context = Context::default();
-        let mut request = json!({"resource": {"resource": self.resource}, "operation": self.operation});
+        let mut request = json!({
+            "resource": {"resource": self.resource}, "operation": self.operation, "userInfo": {"username": self.user},
+        });
         if !self.namespace.is_empty() {
             request["namespace"] = json!(self.namespace);
         }
@@ -68,6 +86,7 @@ impl Write {
             ("request", &request),
             ("object", &self.object),
             ("oldObject", &self.before),
+            ("params", &self.cluster),
             ("variables", variables),
         ] {
             context.add_variable(name, value).unwrap();
@@ -155,6 +174,24 @@ fn no_pod_that_is_made_gets_hold_of_its_node_or_of_the_api() {
 }
 
 #[test]
+fn nothing_that_is_made_leads_clients_of_others_astray() {
+    let (service, policy) = (rendered("client-service"), rendered("network-policy"));
+    let thief = with(&service, "/spec/externalIPs", json!(["192.0.2.7"]));
+    let opener = with(&policy, "/spec/podSelector", json!({}));
+    for (write, refused) in [
+        (Write::create("services", &thief), "addresses of others"),
+        (Write::update("services", &service, &thief), "addresses of others"),
+        (Write::create("networkpolicies", &opener), "to members alone"),
+        (Write::update("networkpolicies", &policy, &opener), "to members alone"),
+    ] {
+        let refusal = write.refusal().unwrap_or_else(|| panic!("{} {}", write.operation, write.object));
+        assert!(refusal.contains(refused), "{refusal}");
+    }
+    let mended = with(&thief, "/spec/type", json!("ClusterIP"));
+    assert_eq!(Write::update("services", &thief, &mended).refusal(), None, "a person gave it that address");
+}
+
+#[test]
 fn of_other_kinds_only_what_the_operator_changes_may_be_changed() {
     let labels = json!({"kvnode.io/cluster": "core"});
     let secret = |kind: &str| json!({"metadata": {"name": "s", "labels": labels}, "type": kind});
@@ -222,5 +259,42 @@ fn of_other_kinds_only_what_the_operator_changes_may_be_changed() {
     ] {
         let refusal = write.refusal();
         assert_eq!(refusal.is_none(), allowed, "{} {}: {refusal:?}", write.operation, write.object);
+    }
+}
+
+#[test]
+fn what_members_run_on_is_neither_deleted_nor_scaled_while_their_cluster_exists() {
+    let Some(objects) = objects(&["admissionPolicy.protectMembers=true"]) else { return };
+    let mut policies = of_kind(&objects, "ValidatingAdmissionPolicy").into_iter().map(|one| &one["spec"]);
+    let policy = policies.find(|policy| policy.get("paramKind").is_some()).unwrap();
+    let named = |name: &str| json!({"metadata": {"name": name}, "spec": {}});
+    let set = |replicas: u32| with(&named("core"), "/spec/replicas", json!(replicas));
+    for (write, is_refused) in [
+        (Write::delete("persistentvolumeclaims", &named("data-core-0")), true),
+        (Write::delete("persistentvolumeclaims", &named("data-core-x-0")), false),
+        (Write::delete("persistentvolumeclaims", &named("uploads")), false),
+        (Write::delete("configmaps", &named("core-identity")), true),
+        (Write::delete("configmaps", &named("core")), false),
+        (Write::delete("statefulsets", &set(3)), true),
+        (Write::delete("statefulsets", &named("web")), false),
+        (Write::update("statefulsets", &set(3), &set(1)), true),
+        // An object for scaling says nothing if it is to be none.
+        (Write::update("statefulsets", &set(3), &named("core")), true),
+        (Write::update("statefulsets", &set(3), &set(3)), false),
+    ] {
+        let write = write.by("jane", &named("core"));
+        let refusal = write.refused_by(policy);
+        assert_eq!(refusal.is_some(), is_refused, "{} {}: {refusal:?}", write.operation, write.before);
+    }
+    let account = of_kind(&objects, "ServiceAccount")[0]["metadata"]["name"].as_str().unwrap();
+    let operator = format!("system:serviceaccount:operators:{account}");
+    for (user, is_held) in [
+        ("jane", true),
+        ("system:serviceaccount:db:scaler", true),
+        (operator.as_str(), false),
+        ("system:serviceaccount:kube-system:generic-garbage-collector", false),
+    ] {
+        let write = Write::delete("persistentvolumeclaims", &named("data-core-0")).by(user, &named("core"));
+        assert_eq!(write.concerns(policy), is_held, "{user}");
     }
 }

@@ -104,8 +104,10 @@ fn queries_choose_series_of_the_operator_that_exist() {
     for (who, query) in queries() {
         let selectors = take_apart(&query).0.into_iter();
         let own = selectors.filter(|selector| selector.metric.starts_with("kvnode_operator_"));
-        // Variables of Grafana, patterns and exclusions may mean anything.
-        let exact = own.flat_map(|selector| selector.matchers).filter(|m| !m.contains(['$', '~', '!']));
+        // Variables of Grafana, patterns and exclusions may mean anything, and Prometheus adds the namespace.
+        let is_exact =
+            |matcher: &&str| !matcher.contains(['$', '~', '!']) && !matcher.starts_with("namespace=");
+        let exact = own.flat_map(|selector| selector.matchers).filter(is_exact);
         for matcher in exact {
             assert!(exposition.contains(matcher), "{who}: no series has {matcher}");
         }

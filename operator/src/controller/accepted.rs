@@ -5,6 +5,7 @@
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 
+use operator_plan::resources::digest;
 use serde_json::Value;
 
 use super::compare;
@@ -20,14 +21,14 @@ impl Accepted {
         let Some(uid) = uid(live) else { return false };
         let accepted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         accepted.get(uid).is_some_and(|(wished, made)| {
-            *wished == compare::digest(wish) && *made == compare::digest(&compare::projection(live, wish))
+            *wished == digest(wish) && *made == digest(&compare::projection(live, wish))
         })
     }
 
     /// Notes what the server made of `wish`, if it is not the wish itself.
     pub fn note(&self, answer: &Value, wish: &Value) {
         let Some(uid) = uid(answer).filter(|_| !compare::contains(answer, wish)) else { return };
-        let digests = (compare::digest(wish), compare::digest(&compare::projection(answer, wish)));
+        let digests = (digest(wish), digest(&compare::projection(answer, wish)));
         let mut accepted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if accepted.len() >= limits::ACCEPTED_MAX {
             accepted.clear();

@@ -23,6 +23,11 @@ impl Backoff {
         wait.min(limits::BACKOFF_MAX)
     }
 
+    /// Whether the last pass over `object` did not end well.
+    pub fn has_failed(&self, object: &str) -> bool {
+        self.failures.lock().unwrap_or_else(PoisonError::into_inner).contains_key(object)
+    }
+
     /// A good pass, or the object is gone.
     pub fn reset(&self, object: &str) {
         self.failures.lock().unwrap_or_else(PoisonError::into_inner).remove(object);
@@ -41,7 +46,9 @@ mod tests {
         assert_eq!(waits[1], limits::BACKOFF_MIN * 2);
         assert_eq!(waits[39], limits::BACKOFF_MAX);
         assert_eq!(backoff.failed("b"), limits::BACKOFF_MIN, "another object is not held back");
+        assert!(backoff.has_failed("a"));
         backoff.reset("a");
+        assert!(!backoff.has_failed("a"));
         assert_eq!(backoff.failed("a"), limits::BACKOFF_MIN);
     }
 }

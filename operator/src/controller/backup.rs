@@ -75,12 +75,8 @@ impl Controller for Backups {
         }
         if let Some(job) = &plan.job {
             let live = Caches::get(&ctx.caches.jobs, &namespace, &job.name_any());
-            let made = ctx.writer.ensure(&namespace, job, live.as_deref()).await;
-            if let Err(error) = &made
-                && !error.is_conflict()
-            {
-                ctx.note_failures(backup, |failures| failures.objects_failed(seen.now, &error.to_string()));
-            }
+            let made = ctx.writer.ensure(&namespace, job, live.as_deref()).await.map_err(PassError::from);
+            ctx.note_made(backup, seen.now, &made);
             made?;
         }
         ctx.note_failures(backup, |failures| failures.objects_made(None));

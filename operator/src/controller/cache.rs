@@ -54,6 +54,11 @@ impl<K: Kind> Deref for Cache<K> {
     }
 }
 
+/// Copies of objects that a cache shares.
+pub fn own<K: Clone>(objects: impl IntoIterator<Item = Arc<K>>) -> Vec<K> {
+    objects.into_iter().map(Arc::unwrap_or_clone).collect()
+}
+
 /// The end of a cache that its watch writes to.
 pub struct Recorder<K: Kind> {
     cache: Cache<K>,

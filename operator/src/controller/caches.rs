@@ -41,33 +41,22 @@ use crate::metrics::Metrics;
 pub struct Caches {
     /// The namespace, or `None` for all.
     pub namespace: Option<String>,
-    /// Clusters.
     pub clusters: Cache<EtcdCluster>,
-    /// Backups.
     pub backups: Cache<EtcdBackup>,
-    /// Schedules.
     pub schedules: Cache<EtcdBackupSchedule>,
-    /// Operations.
     pub operations: Cache<EtcdOperation>,
-    /// Users of clusters.
     pub users: Cache<EtcdUser>,
-    /// StatefulSets of clusters.
     pub stateful_sets: Cache<StatefulSet>,
     /// Pods of clusters and of our Jobs.
     pub pods: Cache<Pod>,
-    /// Volume claims of clusters.
     pub claims: Cache<PersistentVolumeClaim>,
-    /// Services of clusters.
     pub services: Cache<Service>,
-    /// Disruption budgets of clusters.
     pub budgets: Cache<PodDisruptionBudget>,
-    /// Network policies of clusters.
     pub network_policies: Cache<NetworkPolicy>,
     /// Identity records.
     pub config_maps: Cache<ConfigMap>,
     /// Secrets that we issued.
     pub secrets: Cache<Secret>,
-    /// Backup and restore Jobs.
     pub jobs: Cache<Job>,
     /// Storage classes; never ready if the operator may not list them.
     pub storage_classes: Cache<StorageClass>,
@@ -76,15 +65,10 @@ pub struct Caches {
 /// The queues of one scope. What has changed asks here for each pass that depends on it.
 #[derive(Clone, Default)]
 pub struct Queues {
-    /// Of the cluster controller.
     pub clusters: Arc<Queue>,
-    /// Of the backup controller.
     pub backups: Arc<Queue>,
-    /// Of the schedule controller.
     pub schedules: Arc<Queue>,
-    /// Of the operation controller.
     pub operations: Arc<Queue>,
-    /// Of the user controller.
     pub users: Arc<Queue>,
 }
 
@@ -157,11 +141,15 @@ pub fn start(
         q.operations.ask(name_of(operation));
     });
     let q = queues.clone();
-    let backups = watching.watch(of_backup, move |backup: &EtcdBackup| q.backup(backup));
+    let backups = watching
+        .watch(|backup: &EtcdBackup| Some(&backup.spec.cluster_ref.name), move |backup| q.backup(backup));
     let q = queues.clone();
-    let schedules = watching.watch(of_schedule, move |schedule: &EtcdBackupSchedule| q.schedule(schedule));
+    let schedules = watching.watch(
+        |schedule: &EtcdBackupSchedule| Some(&schedule.spec.cluster_ref.name),
+        move |schedule| q.schedule(schedule),
+    );
     let q = queues.clone();
-    let users = watching.watch(of_user, move |user: &EtcdUser| q.user(user));
+    let users = watching.watch(|user: &EtcdUser| Some(&user.spec.cluster_ref.name), move |user| q.user(user));
     let (q, seen) = (queues.clone(), (schedules.clone(), users.clone()));
     let clusters = watching.watch(of_none, move |cluster: &EtcdCluster| q.cluster(cluster, &seen.0, &seen.1));
     let owners = Owners { clusters: clusters.clone(), users: users.clone() };
@@ -184,18 +172,6 @@ pub fn start(
         users,
     };
     (caches, queues)
-}
-
-fn of_backup(backup: &EtcdBackup) -> Option<&str> {
-    Some(&backup.spec.cluster_ref.name)
-}
-
-fn of_schedule(schedule: &EtcdBackupSchedule) -> Option<&str> {
-    Some(&schedule.spec.cluster_ref.name)
-}
-
-fn of_user(user: &EtcdUser) -> Option<&str> {
-    Some(&user.spec.cluster_ref.name)
 }
 
 fn of_child<K: Kind>(child: &K) -> Option<&str> {
@@ -403,11 +379,12 @@ mod tests {
 
     #[test]
     fn a_cluster_that_changes_is_looked_at_again_with_its_schedules_and_users() {
-        let (users, mut recorder) = cache(of_user);
+        let (users, mut recorder) = cache(|user: &EtcdUser| Some(user.spec.cluster_ref.name.as_str()));
         for (name, cluster) in [("orders", "core"), ("of-another", "other")] {
             recorder.record(&Event::Apply(user(name, cluster)), |_| {});
         }
-        let (schedules, mut recorder) = cache(of_schedule);
+        let (schedules, mut recorder) =
+            cache(|of: &EtcdBackupSchedule| Some(of.spec.cluster_ref.name.as_str()));
         for (name, cluster) in [("nightly", "core"), ("of-another", "other")] {
             let schedule = serde_json::json!({
                 "apiVersion": "kvnode.io/v1alpha1",

@@ -3,8 +3,8 @@
 //! The API server adds defaults, so the object is never equal to what was sent. Every field that we set must be there with
 //! our value; fields that we stopped setting are noticed by the digest of the whole wish, which is kept in an annotation.
 
+use operator_plan::resources::digest;
 use serde_json::Value;
-use sha2::{Digest, Sha256};
 
 /// Annotation with the digest of the object as it was last applied.
 pub const APPLIED_ANNOTATION: &str = "kvnode.io/applied";
@@ -41,12 +41,6 @@ pub fn projection(live: &Value, wanted: &Value) -> Value {
         }
         (live, _) => live.clone(),
     }
-}
-
-/// A short digest of a JSON value; maps are sorted, so equal values give equal digests.
-pub fn digest(value: &Value) -> String {
-    let hash = Sha256::digest(value.to_string());
-    hash.iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Writes the digest of the whole object into its annotation.

@@ -5,8 +5,10 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
+use std::ops::Deref;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use jiff::Timestamp;
 use kube::{Resource, ResourceExt};
 use operator_plan::Failures;
 use operator_plan::observed::{PasswordAnswer, Settings};
@@ -17,31 +19,19 @@ use super::caches::Caches;
 use super::cluster::changes::Changes;
 use super::cluster::fleet::Fleet;
 use super::cluster::turns::Turns;
+use super::pass::PassError;
 use super::read::Reader;
 use super::write::Writer;
 use crate::etcd::Pool;
 use crate::metrics::Metrics;
 
-/// Shared by all passes of one scope.
+/// Shared by all passes of one scope. What all scopes share is read through it, too.
 pub struct Context {
-    /// Reader of objects.
-    pub reader: Reader,
-    /// The one writer.
-    pub writer: Arc<Writer>,
+    shared: Shared,
     /// What the watches saw.
     pub caches: Caches,
-    /// How the operator was installed.
-    pub settings: Settings,
-    /// Connections to members.
-    pub pool: Arc<Pool>,
-    /// Plain HTTP to members' health ports.
-    pub http: reqwest::Client,
-    /// Counters.
-    pub metrics: Arc<Metrics>,
     /// Waits after failures.
     pub backoff: Backoff,
-    /// Looks at clusters whose members do not answer, in all scopes.
-    pub turns: Arc<Turns>,
     /// Updates after an upgrade of the operator, in this scope.
     pub fleet: Fleet,
     /// Which clusters are being changed.
@@ -65,20 +55,21 @@ pub fn name_of<K: Resource>(object: &K) -> Name {
     (object.namespace().unwrap_or_default(), object.name_any())
 }
 
+impl Deref for Context {
+    type Target = Shared;
+
+    fn deref(&self) -> &Shared {
+        &self.shared
+    }
+}
+
 impl Context {
     /// A context for one scope.
     pub fn new(caches: Caches, shared: Shared) -> Self {
-        let Shared { settings, pool, http, metrics, reader, writer, turns } = shared;
         Self {
-            reader,
-            writer,
+            shared,
             caches,
-            settings,
-            pool,
-            http,
-            metrics,
             backoff: Backoff::default(),
-            turns,
             fleet: Fleet::default(),
             changes: Changes::default(),
             rights: Remembered::default(),
@@ -110,6 +101,18 @@ impl Context {
         }
     }
 
+    /// Notes it if the objects of a plan could not be made, where that is a failure.
+    pub fn note_made<K>(&self, object: &K, at: Timestamp, made: &Result<(), PassError>)
+    where
+        K: Resource<DynamicType = ()>,
+    {
+        if let Err(error) = made
+            && error.is_failure()
+        {
+            self.note_failures(object, |failures| failures.objects_failed(at, &error.to_string()));
+        }
+    }
+
     /// The object is gone: nothing about it is kept.
     pub fn forget<K: Resource<DynamicType = ()>>(&self, name: &Name) {
         let key = (K::kind(&()), name.clone());
@@ -135,7 +138,6 @@ pub struct PasswordOf {
     pub cluster: Option<String>,
     /// Revision of the cluster's users and roles.
     pub revision: u64,
-    /// The password.
     pub password: String,
 }
 
@@ -172,17 +174,13 @@ impl<Q: PartialEq, A: Clone> Remembered<Q, A> {
 /// What all scopes share.
 #[derive(Clone)]
 pub struct Shared {
-    /// How the operator was installed.
     pub settings: Settings,
     /// Connections to members.
     pub pool: Arc<Pool>,
     /// Plain HTTP to members' health ports.
     pub http: reqwest::Client,
-    /// Counters.
     pub metrics: Arc<Metrics>,
-    /// Reader of objects.
     pub reader: Reader,
-    /// The one writer.
     pub writer: Arc<Writer>,
     /// Looks at clusters whose members do not answer.
     pub turns: Arc<Turns>,

@@ -270,6 +270,7 @@ impl State {
         }
         match (method.as_str(), current) {
             ("POST", _) if self.terminating => namespace_terminating(),
+            ("PATCH", None) if self.terminating && is_apply => namespace_terminating(),
             ("POST", Some(_)) => failure(StatusCode::CONFLICT, "AlreadyExists"),
             ("POST", None) => reply(StatusCode::CREATED, &self.store(key, body.clone())),
             ("DELETE", Some(current)) => {

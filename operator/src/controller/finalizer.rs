@@ -2,7 +2,6 @@
 
 use crds::names::{JOINED_FINALIZER, STORED_OBJECT_FINALIZER, USER_FINALIZER};
 use crds::{EtcdBackup, EtcdCluster, EtcdUser};
-use k8s_openapi::api::core::v1::Namespace;
 use kube::ResourceExt;
 use operator_plan::backup::FinalizerChange;
 use serde_json::json;
@@ -48,6 +47,10 @@ pub async fn change<K: Finalized>(
     let Some(finalizers) = changed(object.finalizers(), K::FINALIZER, change) else {
         return Ok(Finalizer::AsPlanned);
     };
+    if change == FinalizerChange::Add {
+        // It would hold up the end of a namespace.
+        ctx.reader.stays(object).await?;
+    }
     // The version makes this a compare and swap: another writer's finalizer is never lost.
     let version = object.resource_version();
     let patch = json!({"metadata": {"resourceVersion": version, "finalizers": finalizers}});
@@ -58,11 +61,8 @@ pub async fn change<K: Finalized>(
 /// Whether an object that is being deleted goes with its whole namespace. False if it cannot be told: then what cannot be read
 /// or made is an error.
 pub async fn goes_with_namespace<K: Finalized>(ctx: &Context, object: &K) -> bool {
-    if object.meta().deletion_timestamp.is_none() {
-        return false;
-    }
-    let found = ctx.reader.get_in_cluster::<Namespace>(&object.namespace().unwrap_or_default()).await;
-    found.is_ok_and(|namespace| namespace.is_some_and(|n| n.metadata.deletion_timestamp.is_some()))
+    object.meta().deletion_timestamp.is_some()
+        && ctx.reader.is_terminating(&object.namespace().unwrap_or_default()).await
 }
 
 fn changed(now: &[String], ours: &str, change: FinalizerChange) -> Option<Vec<String>> {

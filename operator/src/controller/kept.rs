@@ -6,6 +6,7 @@
 
 use std::any::Any;
 
+use crds::cert_manager::{Certificate, CertificateSpec};
 use crds::cluster::EtcdClusterSpec;
 use crds::names::{
     BACKUP_LABEL, CLUSTER_API_LABEL, CLUSTER_LABEL, CLUSTER_UID_LABEL, SCHEDULE_LABEL, USER_LABEL,
@@ -13,7 +14,10 @@ use crds::names::{
 use crds::{EtcdBackup, EtcdBackupSchedule, EtcdCluster};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{ConfigMap, Event, Pod, PodSpec, Secret, Service};
+use k8s_openapi::api::core::v1::{
+    ConfigMap, Event, PersistentVolumeClaim, PersistentVolumeClaimSpec, Pod, Secret, Service,
+    VolumeResourceRequirements,
+};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::storage::v1::StorageClass;
@@ -70,12 +74,18 @@ pub fn trim<K: Kind>(object: &mut K, is_ours: impl FnOnce(&ObjectMeta) -> bool) 
     object
         .owner_references_mut()
         .retain(|owner| owner.controller == Some(true) || owner.api_version.starts_with(OURS));
+    if text_bytes(&object.owner_references()) > limits::KEPT_METADATA_BYTES {
+        object.owner_references_mut().clear();
+    }
     // What is ours and too large is read when it is needed, as if it were a stranger's.
     let ours = is_ours(object.meta()) && text_bytes(object) <= limits::KEPT_OBJECT_BYTES;
+    if !ours && text_bytes(object.annotations()) > limits::KEPT_METADATA_BYTES {
+        object.annotations_mut().clear();
+    }
     let object: &mut dyn Any = object;
     if let Some(secret) = object.downcast_mut::<Secret>() {
         if !ours {
-            secret.data = None;
+            (secret.data, secret.type_) = (None, None);
         }
     } else if let Some(map) = object.downcast_mut::<ConfigMap>() {
         let bytes: usize = map.data.iter().flatten().map(|(key, value)| key.len() + value.len()).sum();
@@ -84,8 +94,13 @@ pub fn trim<K: Kind>(object: &mut K, is_ours: impl FnOnce(&ObjectMeta) -> bool) 
         }
         map.binary_data = None;
     } else if let Some(pod) = object.downcast_mut::<Pod>() {
-        let node_name = pod.spec.take().and_then(|spec| spec.node_name);
-        pod.spec = Some(PodSpec { node_name, ..PodSpec::default() });
+        pod.spec = None;
+    } else if let Some(claim) = object.downcast_mut::<PersistentVolumeClaim>() {
+        claim.spec = claim.spec.take().map(size_and_class);
+    } else if let Some(certificate) = object.downcast_mut::<Certificate>() {
+        if text_bytes(&*certificate) > limits::KEPT_CERTIFICATE_BYTES {
+            (certificate.spec, certificate.status) = (CertificateSpec::default(), None);
+        }
     } else if let Some(job) = object.downcast_mut::<Job>() {
         job.spec = None;
     } else if let Some(event) = object.downcast_mut::<Event>() {
@@ -95,6 +110,19 @@ pub fn trim<K: Kind>(object: &mut K, is_ours: impl FnOnce(&ObjectMeta) -> bool) 
     } else if !ours {
         // Of what has another owner a pass says only that.
         forget_spec(object);
+    }
+}
+
+/// A claim may describe the volume that it wants at any length; which one it has got is all that counts later.
+fn size_and_class(wanted: PersistentVolumeClaimSpec) -> PersistentVolumeClaimSpec {
+    let requests = wanted.resources.and_then(|resources| resources.requests).map(|mut requests| {
+        requests.retain(|resource, _| resource == "storage");
+        requests
+    });
+    PersistentVolumeClaimSpec {
+        storage_class_name: wanted.storage_class_name,
+        resources: Some(VolumeResourceRequirements { requests, limits: None }),
+        ..PersistentVolumeClaimSpec::default()
     }
 }
 
@@ -141,7 +169,6 @@ fn forget_spec(object: &mut dyn Any) {
 
 #[cfg(test)]
 mod tests {
-    use k8s_openapi::api::core::v1::PersistentVolumeClaim;
     use operator_plan::observed::owner_uid;
     use serde_json::{Value, json};
 
@@ -183,11 +210,10 @@ mod tests {
             assert_eq!((map["data"].is_object(), map["binaryData"].is_object()), (whole, false));
         }
         let container = json!({"name": "c", "args": ["x".repeat(1 << 20)]});
-        let spec = json!({"nodeName": "n1", "containers": [container]});
         let pod = kept::<Pod>(json!({
-            "metadata": metadata("set"), "spec": spec, "status": {"podIP": "10.0.0.1", "phase": "Running"},
+            "metadata": metadata("set"), "spec": {"containers": [container]}, "status": {"podIP": "10.0.0.1"},
         }));
-        assert_eq!((&pod["spec"]["nodeName"], &pod["status"]["podIP"]), (&json!("n1"), &json!("10.0.0.1")));
+        assert_eq!((&pod["spec"], &pod["status"]["podIP"]), (&Value::Null, &json!("10.0.0.1")));
         let template = json!({"spec": {"containers": [container]}});
         let job = kept::<Job>(json!({"metadata": metadata("forged"), "spec": {"template": template}}));
         let claim = kept::<PersistentVolumeClaim>(json!({"metadata": metadata("forged"), "spec": {}}));
@@ -217,6 +243,31 @@ mod tests {
         let about = json!({"name": "core", "fieldPath": "x".repeat(1 << 20)});
         let event = kept::<Event>(json!({"metadata": {}, "involvedObject": about, "reason": "FailedCreate"}));
         assert!(event.to_string().len() < 1000, "{event}");
+    }
+
+    #[test]
+    fn no_field_that_a_stranger_can_make_long_is_kept_so() {
+        let long = || "x".repeat(1 << 18);
+        let owner = json!({"apiVersion": "v1", "kind": "K", "name": long(), "uid": "u", "controller": true});
+        let metadata = json!({
+            "name": "core-x", "labels": {"kvnode.io/cluster": "core"},
+            "annotations": {"kvnode.io/notes": long()}, "ownerReferences": [owner],
+        });
+        let claim = kept::<PersistentVolumeClaim>(json!({"metadata": metadata, "spec": {
+            "selector": {"matchLabels": {"key": long()}}, "volumeName": "pv", "storageClassName": "fast",
+            "resources": {"requests": {"storage": "8Gi", "other": long()}},
+        }}));
+        let spec = json!({"storageClassName": "fast", "resources": {"requests": {"storage": "8Gi"}}});
+        assert_eq!(claim["spec"], spec);
+        let certificate = json!({"secretName": "s", "issuerRef": {"name": "i"}, "dnsNames": [long()]});
+        for object in [
+            claim,
+            kept::<Secret>(json!({"metadata": metadata, "type": long()})),
+            kept::<ConfigMap>(json!({"metadata": metadata})),
+            kept::<Certificate>(json!({"metadata": metadata, "spec": certificate})),
+        ] {
+            assert!(object.to_string().len() < 1000, "{object}");
+        }
     }
 
     #[test]

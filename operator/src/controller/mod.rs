@@ -99,7 +99,8 @@ async fn control<C: Controller>(
     loop {
         tokio::select! {
             () = stop.cancelled() => break,
-            name = queue.next(), if passes.len() < limits::CONCURRENT_PASSES => {
+            (name, waited) = queue.next(), if passes.len() < limits::CONCURRENT_PASSES => {
+                ctx.metrics.pass_waited(C::KIND, waited);
                 match Caches::get(&cache, &name.0, &name.1) {
                     Some(object) => passes.push(timed::<C>(Arc::clone(&ctx), Arc::clone(&newest), object)),
                     None => {
@@ -132,19 +133,28 @@ async fn timed<C: Controller>(
     let span = tracing::info_span!("pass", object = key);
     let began = Instant::now();
     ctx.metrics.pass_began(C::KIND);
-    let done = pass::<C>(&ctx, &newest, object).instrument(span);
-    let done = tokio::time::timeout(limits::PASS_DEADLINE, done).await;
+    let done = async {
+        // What was refused may go with its whole namespace: then it needs no other pass before its own deletion.
+        if ctx.backoff.has_failed(&key) {
+            ctx.reader.stays(object.as_ref()).await?;
+        }
+        pass::<C>(&ctx, &newest, object).await
+    };
+    let done = tokio::time::timeout(limits::PASS_DEADLINE, done.instrument(span));
+    let done = ctx.writer.while_leading(done).await;
     ctx.metrics.pass_ended(C::KIND);
+    // An API server that is too slow to renew the lease is asked for nothing else meanwhile.
+    let Ok(done) = done else { return (name, limits::PASS_RETRY) };
     let again = match done.unwrap_or(Err(PassError::Deadline(limits::PASS_DEADLINE))) {
         Ok(again) => {
             ctx.metrics.pass_done(C::KIND, began.elapsed());
             ctx.backoff.reset(&key);
             again
         }
-        Err(error) if error.is_conflict() => {
+        Err(error) if !error.is_failure() => {
             let wait = ctx.backoff.failed(&key);
             ctx.metrics.pass_done(C::KIND, began.elapsed());
-            tracing::info!(object = key, %error, ?wait, "it has changed since it was seen");
+            tracing::info!(object = key, %error, ?wait, "the pass ended early; nothing has failed");
             wait
         }
         Err(error) => {

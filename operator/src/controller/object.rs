@@ -15,32 +15,19 @@ use crate::lease::NotLeading;
 pub enum KubernetesError {
     /// The Kubernetes API refused or did not answer.
     #[error("{doing} {kind} {name} failed: {}", api_words(.source))]
-    Api {
-        /// What was attempted.
-        doing: &'static str,
-        /// Kind of the object.
-        kind: String,
-        /// Its name.
-        name: String,
-        /// What came back.
-        source: Box<kube::Error>,
-    },
+    Api { doing: &'static str, kind: String, name: String, source: Box<kube::Error> },
     /// The name is taken.
     #[error("{0}")]
     NotOwned(String),
+    /// All that is in the namespace goes soon.
+    #[error("the namespace is being deleted, so nothing more is made in it")]
+    NamespaceTerminating,
     /// Another replica may lead.
     #[error(transparent)]
     NotLeading(#[from] NotLeading),
     /// The wanted object does not serialize.
     #[error("writing {kind} {name} as JSON failed: {source}; this is a defect, please report it")]
-    Json {
-        /// Kind of the object.
-        kind: String,
-        /// Its name.
-        name: String,
-        /// What is wrong.
-        source: serde_json::Error,
-    },
+    Json { kind: String, name: String, source: serde_json::Error },
 }
 
 impl KubernetesError {
@@ -49,6 +36,7 @@ impl KubernetesError {
         match self {
             Self::Api { .. } => "KubernetesApi",
             Self::NotOwned(_) => "ObjectNotOwned",
+            Self::NamespaceTerminating => "NamespaceTerminating",
             Self::NotLeading(_) => "NotLeading",
             Self::Json { .. } => "Internal",
         }
@@ -62,6 +50,12 @@ impl KubernetesError {
     /// True if the object was there already, or is not the one that was meant.
     pub fn is_conflict(&self) -> bool {
         matches!(self, Self::Api { source, .. } if is_conflict(source))
+    }
+
+    /// False if nothing is wrong: others have changed the object since it was seen, it goes with its namespace, or another replica
+    /// may lead.
+    pub fn is_failure(&self) -> bool {
+        !self.is_conflict() && !matches!(self, Self::NamespaceTerminating | Self::NotLeading(_))
     }
 }
 
@@ -104,11 +98,21 @@ pub fn kind<K: Resource<DynamicType = ()>>() -> String {
     K::kind(&()).into_owned()
 }
 
+/// True if the API server makes nothing more in the namespace, since all of it is being deleted.
+fn is_namespace_terminating(error: &kube::Error) -> bool {
+    let kube::Error::Api(status) = error else { return false };
+    let mut causes = status.details.iter().flat_map(|details| &details.causes);
+    causes.any(|cause| cause.reason == "NamespaceTerminating")
+}
+
 /// An error of the API about an object of kind `K`.
 pub fn failed<K: Resource<DynamicType = ()>>(
     doing: &'static str,
     name: &str,
     source: kube::Error,
 ) -> KubernetesError {
+    if is_namespace_terminating(&source) {
+        return KubernetesError::NamespaceTerminating;
+    }
     KubernetesError::Api { doing, kind: kind::<K>(), name: name.to_owned(), source: Box::new(source) }
 }

@@ -9,12 +9,11 @@ use std::sync::Arc;
 use crds::conditions::whole_seconds;
 use crds::operation::{EtcdOperationStatus, OperationKind, OperationPhase};
 use crds::{EtcdCluster, EtcdOperation};
-use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use operator_plan::ids::Ordinal;
-use operator_plan::observed::{KeyHash, ServingMember};
+use operator_plan::observed::KeyHash;
 use operator_plan::operation::{Expiry, ObservedOperation, OperationAction, OperationPlan, plan_operation};
 use serde_json::json;
 
@@ -169,28 +168,17 @@ async fn hashes(ctx: &Context, operation: &EtcdOperation, look: &Look) -> BTreeM
     let is_to_choose = recovers(operation)
         && status.is_none_or(|status| status.started_at.is_none())
         && look.observed.members.fresh().is_none();
-    let answers = look.observed.answers.iter().filter(|_| is_to_choose);
-    let serving: Vec<_> = answers.filter_map(|(o, answer)| Some((*o, answer.fresh()?.serving()?))).collect();
-    let Some(revision) = serving.iter().map(|(_, member)| member.revision).min() else {
+    if !is_to_choose {
         return BTreeMap::new();
-    };
-    let told = |member: &ServingMember| {
-        let (id, evidence) = (member.member_id.to_string(), status?.evidence.as_ref()?);
-        let told = evidence.members.iter().find(|m| m.id == id && m.hash_revision == Some(revision))?;
-        let hash = u32::try_from(told.hash?).ok()?;
-        Some(KeyHash { revision, compacted: told.compact_revision?, hash })
-    };
-    let asked = serving.iter().map(|&(ordinal, member)| {
-        let told = told(member);
-        async move {
-            let hash = match told {
-                Some(hash) => hash,
-                None => probe::hash(ctx, &look.targets, look.tls.as_ref(), ordinal, revision).await?,
-            };
-            Some((ordinal, hash))
-        }
+    }
+    let evidence = status.and_then(|status| status.evidence.as_ref());
+    let told = evidence.into_iter().flat_map(|evidence| &evidence.members).filter_map(|member| {
+        let (revision, compacted) = (member.hash_revision?, member.compact_revision?);
+        let hash = u32::try_from(member.hash?).ok()?;
+        Some((member.id.clone(), KeyHash { revision, compacted, hash }))
     });
-    join_all(asked).await.into_iter().flatten().collect()
+    let told: BTreeMap<String, KeyHash> = told.collect();
+    probe::hashes(ctx, &look.targets, look.tls.as_ref(), &look.observed.answers, &told).await
 }
 
 fn recovers(operation: &EtcdOperation) -> bool {

@@ -51,13 +51,13 @@ impl PassError {
         }
     }
 
-    /// True if an object was changed by others since it was seen. Nothing has failed then: another look is due.
-    pub fn is_conflict(&self) -> bool {
+    /// False if nothing is wrong (see [`KubernetesError::is_failure`]): another look is due.
+    pub fn is_failure(&self) -> bool {
         match self {
-            Self::Kubernetes(error) => error.is_conflict(),
-            Self::Objects(error) => error.is_conflict(),
-            Self::Act(error) => error.is_conflict(),
-            Self::Deadline(_) => false,
+            Self::Kubernetes(error) => error.is_failure(),
+            Self::Objects(error) => error.is_failure(),
+            Self::Act(error) => error.is_failure(),
+            Self::Deadline(_) => true,
         }
     }
 }
@@ -137,7 +137,7 @@ pub async fn pass<C: Controller>(
     let look = tokio::time::timeout(limits::LOOK_DEADLINE, look).await;
     let seen = match look.unwrap_or(Err(PassError::Deadline(limits::LOOK_DEADLINE))) {
         Ok(Some(seen)) => seen,
-        Ok(None) => return Ok(limits::SLOW_PASS_RETRY),
+        Ok(None) => return Ok(limits::PASS_RETRY),
         Err(error) => {
             tell_unseen::<C>(ctx, newest, object, &error.to_string()).await;
             return Err(error);

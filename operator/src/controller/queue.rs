@@ -38,14 +38,14 @@ impl Queue {
         self.changed.notify_one();
     }
 
-    /// The next object, once it is due. It is not given again before [`Self::done`].
-    pub async fn next(&self) -> Name {
+    /// The next object, once it is due, and for how long it has been. It is not given again before [`Self::done`].
+    pub async fn next(&self) -> (Name, Duration) {
         loop {
             let first = self.lock().first();
             match first {
                 Some((due, name)) if due <= Instant::now() => {
                     self.lock().begin(&name);
-                    return name;
+                    return (name, due.elapsed());
                 }
                 Some((due, _)) => {
                     let _due_or_changed = timeout_at(due, self.changed.notified()).await;
@@ -117,7 +117,7 @@ mod tests {
             }
         };
         tokio::select! {
-            next = queue.next() => assert_eq!(next, name("a")),
+            (next, _) = queue.next() => assert_eq!(next, name("a")),
             () = changes => panic!("it had no pass"),
         }
     }
@@ -129,7 +129,7 @@ mod tests {
         all.iter().for_each(|name| queue.ask(name.clone()));
         let mut served = BTreeSet::new();
         for _ in 0..all.len() {
-            let next = queue.next().await;
+            let (next, _) = queue.next().await;
             queue.done(next.clone(), Some(Duration::from_millis(1)));
             served.insert(next);
         }
@@ -141,14 +141,16 @@ mod tests {
         let queue = Queue::default();
         let hour = Duration::from_secs(3600);
         queue.ask(name("a"));
-        let next = queue.next().await;
+        let (next, _) = queue.next().await;
         queue.ask(next.clone());
         assert!(tokio::time::timeout(hour, queue.next()).await.is_err(), "one pass at a time");
         let ended = Instant::now();
         queue.done(next, Some(hour));
-        queue.done(queue.next().await, Some(hour));
+        let (next, waited) = queue.next().await;
+        assert!(waited > hour / 2, "it has been due since it changed");
+        queue.done(next, Some(hour));
         assert_eq!(ended.elapsed(), Duration::ZERO);
-        queue.done(queue.next().await, None);
+        queue.done(queue.next().await.0, None);
         assert!(ended.elapsed() >= hour, "nothing has changed");
         assert!(queue.asked().is_empty(), "one that is gone does not come again");
     }

@@ -10,6 +10,7 @@ use kube::api::ListParams;
 use operator_plan::Reading;
 use operator_plan::observed::{JobView, Refusal, owner_uid};
 
+use super::cache::own;
 use super::object::Object;
 use super::read::Reader;
 use crate::limits;
@@ -45,10 +46,7 @@ async fn about<K: Object>(reader: &Reader, object: &K) -> Reading<Option<Refusal
     let of_object =
         ListParams::default().fields(&format!("involvedObject.uid={uid}")).limit(limits::EVENTS_MAX);
     match reader.list::<Event>(&namespace, &of_object).await {
-        Ok(events) => {
-            let events: Vec<Event> = events.iter().map(|event| Event::clone(event)).collect();
-            Reading::Fresh(Refusal::of(&events))
-        }
+        Ok(events) => Reading::Fresh(Refusal::of(&own(events))),
         Err(error) => {
             tracing::debug!(%error, "why a pod lacks is not known");
             Reading::Unreachable { error: error.to_string() }

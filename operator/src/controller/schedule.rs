@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 use operator_plan::backup::{ObservedSchedule, SchedulePlan, plan_schedule};
 
+use super::cache::own;
 use super::caches::Caches;
 use super::context::Context;
 use super::pass::{Controller, Done, PassError};
@@ -83,12 +84,12 @@ fn clusters(ctx: &Context, namespace: &str) -> Vec<EtcdCluster> {
     let restored = |cluster: &EtcdCluster| {
         cluster.metadata.namespace.as_deref() == Some(namespace) && cluster.spec.restored_from().is_some()
     };
-    ctx.caches.clusters.state_filter(restored).iter().map(|cluster| cluster.as_ref().clone()).collect()
+    own(ctx.caches.clusters.state_filter(restored))
 }
 
 fn backups(ctx: &Context, namespace: &str, schedule: &EtcdBackupSchedule) -> Vec<EtcdBackup> {
     let name = schedule.name_any();
-    let made = |backup: &&Arc<EtcdBackup>| backup.labels().get(SCHEDULE_LABEL) == Some(&name);
+    let made = |backup: &Arc<EtcdBackup>| backup.labels().get(SCHEDULE_LABEL) == Some(&name);
     let of_cluster = ctx.caches.backups.of_cluster(namespace, &schedule.spec.cluster_ref.name);
-    of_cluster.iter().filter(made).map(|backup| backup.as_ref().clone()).collect()
+    own(of_cluster.into_iter().filter(made))
 }

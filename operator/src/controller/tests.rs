@@ -44,7 +44,9 @@ mod former;
 mod hibernation;
 mod joined;
 mod kept;
+mod lease;
 mod many;
+mod namespace;
 mod operations;
 mod outdated;
 mod quarantine;
@@ -747,7 +749,7 @@ async fn a_watch_tells_the_owner_about_its_children() {
     );
     for (queue, owner) in [(&queues.clusters, "core"), (&queues.backups, "first")] {
         let asked = tokio::time::timeout(Duration::from_secs(10), queue.next()).await;
-        assert_eq!(asked.unwrap(), ("db".to_owned(), owner.to_owned()));
+        assert_eq!(asked.unwrap().0, ("db".to_owned(), owner.to_owned()));
     }
 }
 

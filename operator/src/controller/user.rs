@@ -100,14 +100,9 @@ impl Controller for Users {
         plan: UserPlan,
     ) -> Result<Done<EtcdUserStatus>, PassError> {
         if finalizer::change(ctx, user, plan.finalizer).await? == Finalizer::AsPlanned {
-            let done = make(ctx, seen, &plan).await;
-            if let Err(error) = &done
-                && !error.is_conflict()
-            {
-                let (at, error) = (seen.observed.now, error.to_string());
-                ctx.note_failures(user, |failures| failures.objects_failed(at, &error));
-            }
-            done?;
+            let made = make(ctx, seen, &plan).await;
+            ctx.note_made(user, seen.observed.now, &made);
+            made?;
             ctx.note_failures(user, |failures| failures.objects_made(None));
         }
         Ok(Done::quietly(plan.recheck))

@@ -14,7 +14,6 @@ use kube::{Api, Client, Resource, ResourceExt};
 use operator_plan::Note;
 use operator_plan::observed::{ClaimRef, PodRef, owner_uid};
 use operator_plan::plan::ClaimOwner;
-use operator_plan::resources::may_apply;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -94,12 +93,18 @@ impl Writer {
         Ok(())
     }
 
-    /// Makes `wanted` so in `namespace`, on behalf of the owner `owner_uid`. `live` is the object as last seen, or as much of it as
-    /// was kept: it is read before it is written.
+    /// Does the work of a pass for as long as this replica leads. Another one may lead from then on, so the rest is cut off, which
+    /// is safe at any point.
+    pub async fn while_leading<O>(&self, work: impl Future<Output = O>) -> Result<O, NotLeading> {
+        self.client.meanwhile(work).await
+    }
+
+    /// Makes `wanted` so in `namespace`, for the object with the UID `owner` that controls it. `live` is what was seen last, or as much
+    /// of it as was kept: it is read before it is written.
     pub async fn apply<K: Object + Get + Apply>(
         &self,
         namespace: &str,
-        owner_uid: &str,
+        owner: &str,
         wanted: &K,
         live: Option<&K>,
     ) -> Result<(), KubernetesError> {
@@ -107,14 +112,14 @@ impl Writer {
         let mut body = to_json::<K>(&name, wanted)?;
         compare::mark(&mut body);
         if let Some(live) = live
-            && self.is_made(live, owner_uid, &body)?
+            && self.is_made(live, owner, &body)?
         {
             return Ok(());
         }
         // A cache that lags, or that our label keeps it out of, must not hide an object of another owner.
         let fresh = self.reader.get::<K>(namespace, &name).await?;
         if let Some(live) = fresh
-            && self.is_made(live.as_ref(), owner_uid, &body)?
+            && self.is_made(live.as_ref(), owner, &body)?
         {
             return Ok(());
         }
@@ -130,10 +135,15 @@ impl Writer {
     }
 
     /// True if `live` is as `body` wants it. One of another owner is an error.
-    fn is_made<K: Object>(&self, live: &K, owner_uid: &str, body: &Value) -> Result<bool, KubernetesError> {
+    fn is_made<K: Object>(&self, live: &K, owner: &str, body: &Value) -> Result<bool, KubernetesError> {
         let name = live.name_any();
-        may_apply(live.meta(), owner_uid)
-            .map_err(|error| KubernetesError::NotOwned(format!("{} {name}: {error}", kind::<K>())))?;
+        if owner_uid(live.meta()) != Some(owner) {
+            return Err(KubernetesError::NotOwned(format!(
+                "{} {name} exists and is not controlled by this cluster; rename or delete it, or use another cluster \
+                 name",
+                kind::<K>()
+            )));
+        }
         let live = to_json::<K>(&name, live)?;
         Ok(compare::contains(&live, body) || self.accepted.is_made_of(&live, body))
     }
@@ -274,6 +284,8 @@ impl Writer {
         if current.unwrap_or_else(|| json!({})) == wanted {
             return Ok(None);
         }
+        // What changes while a namespace is deleted is no news, and would read like a fault.
+        self.reader.stays(object).await?;
         let body = report::status_body::<K>(&name, object.uid().as_deref(), &wanted);
         let params = PatchParams::apply(FIELD_MANAGER).force();
         let api = self.api::<K>(&object.namespace().unwrap_or_default())?;
@@ -301,7 +313,9 @@ impl Writer {
                 "{}",
                 note.message
             );
-            if let Err(error) = self.event(note, &reference).await {
+            if let Err(error) = self.event(note, &reference).await
+                && error.is_failure()
+            {
                 tracing::warn!(%error, reason, "an event was not written");
             }
         }

@@ -107,7 +107,7 @@ impl MemberClient {
     ) -> Result<AlarmResponse, EtcdError> {
         let mut client = self.maintenance();
         let request = AlarmRequest { action: action as i32, member_id: member.0, alarm: alarm as i32 };
-        self.within("Alarm", limits::CHANGE_DEADLINE, async move { client.alarm(request).await }).await
+        self.ask("Alarm", async move { client.alarm(request).await }).await
     }
 
     /// One linearizable read: the proof that the cluster has quorum and serves, also if the value is not for us.
@@ -133,43 +133,28 @@ impl MemberClient {
     pub async fn add_learner(&self, peer_urls: Vec<String>) -> Result<MemberAddResponse, EtcdError> {
         let mut client = self.cluster();
         let request = MemberAddRequest { peer_ur_ls: peer_urls, is_learner: true };
-        self.within("MemberAdd", limits::CHANGE_DEADLINE, async move { client.member_add(request).await })
-            .await
+        self.ask("MemberAdd", async move { client.member_add(request).await }).await
     }
 
     /// Gives a learner its vote; refused by etcd until it has caught up.
     pub async fn promote(&self, id: u64) -> Result<(), EtcdError> {
         let mut client = self.cluster();
         let request = MemberPromoteRequest { id };
-        self.within(
-            "MemberPromote",
-            limits::CHANGE_DEADLINE,
-            async move { client.member_promote(request).await },
-        )
-        .await
-        .map(|_| ())
+        self.change("MemberPromote", async move { client.member_promote(request).await }).await
     }
 
     /// Removes a member for good.
     pub async fn remove(&self, id: u64) -> Result<(), EtcdError> {
         let mut client = self.cluster();
         let request = MemberRemoveRequest { id };
-        self.within(
-            "MemberRemove",
-            limits::CHANGE_DEADLINE,
-            async move { client.member_remove(request).await },
-        )
-        .await
-        .map(|_| ())
+        self.change("MemberRemove", async move { client.member_remove(request).await }).await
     }
 
     /// Hands leadership over; only the leader accepts this.
     pub async fn move_leader(&self, target_id: u64) -> Result<(), EtcdError> {
         let mut client = self.maintenance();
         let request = MoveLeaderRequest { target_id };
-        self.within("MoveLeader", limits::CHANGE_DEADLINE, async move { client.move_leader(request).await })
-            .await
-            .map(|_| ())
+        self.change("MoveLeader", async move { client.move_leader(request).await }).await
     }
 
     /// Gives unused space of this member back.
@@ -184,9 +169,7 @@ impl MemberClient {
     pub async fn compact(&self, revision: i64) -> Result<(), EtcdError> {
         let mut client = self.kv();
         let request = CompactionRequest { revision, physical: false };
-        self.within("Compact", limits::CHANGE_DEADLINE, async move { client.compact(request).await })
-            .await
-            .map(|_| ())
+        self.change("Compact", async move { client.compact(request).await }).await
     }
 
     /// Has all members write their data so that an older version can read it, or ends that.
@@ -195,9 +178,7 @@ impl MemberClient {
         let action = if to.is_some() { DowngradeAction::Enable } else { DowngradeAction::Cancel };
         let version = to.map(|version| version.to_string()).unwrap_or_default();
         let request = DowngradeRequest { action: action as i32, version };
-        self.within("Downgrade", limits::CHANGE_DEADLINE, async move { client.downgrade(request).await })
-            .await
-            .map(|_| ())
+        self.change("Downgrade", async move { client.downgrade(request).await }).await
     }
 
     /// Hash of the member's own keys up to a revision; it answers without quorum too.
@@ -231,7 +212,25 @@ impl MemberClient {
         }
     }
 
-    pub(super) async fn within<T>(
+    /// A call for which the member needs the others.
+    pub(super) async fn ask<T>(
+        &self,
+        call: &'static str,
+        answer: impl Future<Output = Result<Response<T>, Status>>,
+    ) -> Result<T, EtcdError> {
+        self.within(call, limits::CHANGE_DEADLINE, answer).await
+    }
+
+    /// The same where the answer says no more than that it was done.
+    pub(super) async fn change<T>(
+        &self,
+        call: &'static str,
+        answer: impl Future<Output = Result<Response<T>, Status>>,
+    ) -> Result<(), EtcdError> {
+        self.ask(call, answer).await.map(drop)
+    }
+
+    async fn within<T>(
         &self,
         call: &'static str,
         waited: Duration,

@@ -13,7 +13,6 @@ use kvnode_proto::etcdserverpb::{
 use operator_plan::observed::PasswordAnswer;
 use operator_plan::user::Grant;
 use tonic::transport::Channel;
-use tonic::{Response, Status};
 
 use super::error::{EtcdError, Refusal};
 use super::member::MemberClient;
@@ -33,28 +32,16 @@ impl MemberClient {
         AuthClient::new(self.channel()).max_decoding_message_size(limits::ANSWER_BYTES)
     }
 
-    async fn ask<T>(
-        &self,
-        call: &'static str,
-        answer: impl Future<Output = Result<Response<T>, Status>>,
-    ) -> Result<T, EtcdError> {
-        self.within(call, limits::CHANGE_DEADLINE, answer).await
-    }
-
     /// Lets only users do something from now on. The user root has to have the role root.
     pub async fn enable_auth(&self) -> Result<(), EtcdError> {
         let mut client = self.auth();
-        self.ask("AuthEnable", async move { client.auth_enable(AuthEnableRequest {}).await })
-            .await
-            .map(|_| ())
+        self.change("AuthEnable", async move { client.auth_enable(AuthEnableRequest {}).await }).await
     }
 
     /// Lets every client do everything.
     pub async fn disable_auth(&self) -> Result<(), EtcdError> {
         let mut client = self.auth();
-        self.ask("AuthDisable", async move { client.auth_disable(AuthDisableRequest {}).await })
-            .await
-            .map(|_| ())
+        self.change("AuthDisable", async move { client.auth_disable(AuthDisableRequest {}).await }).await
     }
 
     /// Whether this is a user's password. A member compares it for a tenth of a second.
@@ -76,9 +63,7 @@ impl MemberClient {
         let mut client = self.auth();
         let (name, password) = (user.to_owned(), password.to_owned());
         let request = AuthUserChangePasswordRequest { name, password, ..Default::default() };
-        self.ask("UserChangePassword", async move { client.user_change_password(request).await })
-            .await
-            .map(|_| ())
+        self.change("UserChangePassword", async move { client.user_change_password(request).await }).await
     }
 
     /// The roles of a user; `None` if there is no such user.
@@ -102,7 +87,7 @@ impl MemberClient {
             options: Some(UserAddOptions { no_password }),
             ..Default::default()
         };
-        self.ask("UserAdd", async move { client.user_add(request).await }).await.map(|_| ())
+        self.change("UserAdd", async move { client.user_add(request).await }).await
     }
 
     /// Deletes a user; one that is gone is a success.
@@ -117,14 +102,14 @@ impl MemberClient {
     pub async fn grant_role(&self, user: &str, role: &str) -> Result<(), EtcdError> {
         let mut client = self.auth();
         let request = AuthUserGrantRoleRequest { user: user.to_owned(), role: role.to_owned() };
-        self.ask("UserGrantRole", async move { client.user_grant_role(request).await }).await.map(|_| ())
+        self.change("UserGrantRole", async move { client.user_grant_role(request).await }).await
     }
 
     /// Takes a role from a user.
     pub async fn revoke_role(&self, user: &str, role: &str) -> Result<(), EtcdError> {
         let mut client = self.auth();
         let request = AuthUserRevokeRoleRequest { name: user.to_owned(), role: role.to_owned() };
-        self.ask("UserRevokeRole", async move { client.user_revoke_role(request).await }).await.map(|_| ())
+        self.change("UserRevokeRole", async move { client.user_revoke_role(request).await }).await
     }
 
     /// What a role allows; `None` if there is no such role. A permission of an unknown kind allows nothing and is left out.
@@ -139,7 +124,7 @@ impl MemberClient {
     pub async fn add_role(&self, name: &str) -> Result<(), EtcdError> {
         let mut client = self.auth();
         let request = AuthRoleAddRequest { name: name.to_owned() };
-        self.ask("RoleAdd", async move { client.role_add(request).await }).await.map(|_| ())
+        self.change("RoleAdd", async move { client.role_add(request).await }).await
     }
 
     /// Deletes a role, also from the users that have it; one that is gone is a success.
@@ -154,9 +139,7 @@ impl MemberClient {
     pub async fn grant(&self, role: &str, grant: &Grant) -> Result<(), EtcdError> {
         let mut client = self.auth();
         let request = AuthRoleGrantPermissionRequest { name: role.to_owned(), perm: Some(permission(grant)) };
-        self.ask("RoleGrantPermission", async move { client.role_grant_permission(request).await })
-            .await
-            .map(|_| ())
+        self.change("RoleGrantPermission", async move { client.role_grant_permission(request).await }).await
     }
 
     /// Lets a role do nothing more with these keys.
@@ -164,9 +147,7 @@ impl MemberClient {
         let mut client = self.auth();
         let Permission { key, range_end, .. } = permission(grant);
         let request = AuthRoleRevokePermissionRequest { role: role.to_owned(), key, range_end };
-        self.ask("RoleRevokePermission", async move { client.role_revoke_permission(request).await })
-            .await
-            .map(|_| ())
+        self.change("RoleRevokePermission", async move { client.role_revoke_permission(request).await }).await
     }
 }
 

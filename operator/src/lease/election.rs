@@ -61,12 +61,15 @@ impl Election {
         }
     }
 
+    /// The Lease as its holder renews it; `None` if this replica does not hold it any more.
+    pub fn renew(&self, lease: &Lease, now: Timestamp) -> Option<Lease> {
+        let spec = lease.spec.as_ref().filter(|spec| self.holds(spec))?;
+        Some(self.record(lease.metadata.clone(), Some(spec), now))
+    }
+
     /// The Lease as left behind by a holder that stops: free at once.
     pub fn release(&self, lease: &Lease, now: Timestamp) -> Option<Lease> {
-        let spec = lease.spec.as_ref()?;
-        if spec.holder_identity.as_deref() != Some(self.identity.as_str()) {
-            return None;
-        }
+        let spec = lease.spec.as_ref().filter(|spec| self.holds(spec))?;
         let spec = LeaseSpec {
             holder_identity: Some(String::new()),
             lease_duration_seconds: Some(1),
@@ -79,6 +82,10 @@ impl Election {
     /// Name of the Lease.
     pub fn name(&self) -> &str {
         &self.name
+    }
+
+    fn holds(&self, spec: &LeaseSpec) -> bool {
+        spec.holder_identity.as_ref() == Some(&self.identity)
     }
 
     fn abandoned(&mut self, holder: &str, spec: Option<&LeaseSpec>, elapsed: Duration) -> bool {
@@ -98,7 +105,7 @@ impl Election {
     }
 
     fn record(&self, metadata: ObjectMeta, before: Option<&LeaseSpec>, now: Timestamp) -> Lease {
-        let ours = before.and_then(|s| s.holder_identity.as_deref()) == Some(self.identity.as_str());
+        let ours = before.is_some_and(|spec| self.holds(spec));
         let transitions = before.and_then(|s| s.lease_transitions).unwrap_or(0);
         let spec = LeaseSpec {
             acquire_time: if ours {
@@ -177,7 +184,7 @@ mod tests {
     fn renewing_keeps_the_time_of_acquisition_and_counts_no_transition() {
         let mut a = Election::new("l", "a", 15);
         let first = written(a.step(None, at(0).0, at(0).1));
-        let second = written(a.step(Some(&first), at(5).0, at(5).1));
+        let second = a.renew(&first, at(5).0).unwrap();
         let (first, second) = (first.spec.unwrap(), second.spec.unwrap());
         assert_eq!(first.acquire_time, second.acquire_time);
         assert_ne!(first.renew_time, second.renew_time);
@@ -185,11 +192,12 @@ mod tests {
     }
 
     #[test]
-    fn a_released_lease_is_taken_at_once_and_only_the_holder_releases() {
+    fn a_released_lease_is_taken_at_once_and_only_the_holder_renews_or_releases() {
         let (mut a, mut b) = (Election::new("l", "a", 15), Election::new("l", "b", 15));
         let lease = written(a.step(None, at(0).0, at(0).1));
-        assert_eq!(b.release(&lease, at(1).0), None);
+        assert_eq!((b.renew(&lease, at(1).0), b.release(&lease, at(1).0)), (None, None));
         let free = a.release(&lease, at(1).0).unwrap();
+        assert_eq!(a.renew(&free, at(1).0), None);
         assert_eq!(holder(&Step::Write(Box::new(written(b.step(Some(&free), at(1).0, at(1).1))))), "b");
     }
 

@@ -6,9 +6,7 @@ use super::Leadership;
 
 /// Another replica may lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error(
-    "this operator may not write: its lease is not fresh; it stops, and the replica that leads does the work"
-)]
+#[error("this operator may not write before its lease is renewed: another replica may lead")]
 pub struct NotLeading;
 
 /// A value that is handed out only while the lease is held.
@@ -26,6 +24,15 @@ impl<T> Guarded<T> {
     /// The value, for one use: the lease may run out after it, so each use asks again.
     pub fn get(&self) -> Result<&T, NotLeading> {
         if self.leadership.held() { Ok(&self.value) } else { Err(NotLeading) }
+    }
+
+    /// Does `work` for as long as the lease is held. What is not done by then is cut off, and nothing is begun without it.
+    pub async fn meanwhile<O>(&self, work: impl Future<Output = O>) -> Result<O, NotLeading> {
+        tokio::select! {
+            biased;
+            () = self.leadership.ended() => Err(NotLeading),
+            done = work => Ok(done),
+        }
     }
 }
 

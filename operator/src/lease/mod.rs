@@ -1,7 +1,7 @@
-//! Leader election by a Lease: acquire, renew, release on stop, give up when renewing fails for too long.
+//! Leader election by a Lease: acquire, renew, release on stop.
 //!
-//! The holder gives up well before another replica may take over, and the process then starts over, so that a pass which
-//! still runs writes nothing more. Decisions are in [`election`]; this is the loop around them.
+//! A holder that cannot renew the lease ends its passes well before another replica may take over, and begins others once it can.
+//! If another replica has led since, the process starts over. Decisions are in [`election`]; this is the loop around them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -25,10 +25,8 @@ use election::{Election, Step};
 /// Why the lease was given up.
 #[derive(Debug, Error)]
 pub enum LeaseError {
-    /// Renewing failed until the time to give up.
-    #[error(
-        "lease {name} was not renewed for {silent:?}: {why}; this replica starts over, so that another can lead"
-    )]
+    /// Another replica has led, or renewing has failed for too long.
+    #[error("lease {name} was not renewed for {silent:?}: {why}; this replica starts over")]
     Lost {
         /// Name of the Lease.
         name: String,
@@ -44,17 +42,19 @@ pub enum LeaseError {
 pub struct Timing {
     /// Another replica may take over after this much silence.
     pub duration: Duration,
-    /// The holder gives up after this much: less than `duration`, so that two never lead at once.
+    /// The holder does nothing more after this much: less than `duration`, so that two never lead at once.
     pub give_up: Duration,
+    /// The holder starts over after this much. Waiting mends neither a dead connection nor a certificate that was replaced.
+    pub start_over: Duration,
     /// Pause between looks.
     pub retry: Duration,
 }
 
 impl Timing {
-    /// The proportions client-go uses: 15 s, 10 s, 2 s.
+    /// The proportions client-go uses: 15 s, 10 s, 2 s. Its holders start over as soon as they give up.
     pub fn from_duration_seconds(seconds: u32) -> Self {
         let duration = Duration::from_secs(u64::from(seconds));
-        Self { duration, give_up: duration * 2 / 3, retry: duration * 2 / 15 }
+        Self { duration, give_up: duration * 2 / 3, start_over: duration * 4, retry: duration * 2 / 15 }
     }
 }
 
@@ -69,18 +69,35 @@ pub struct Leadership {
 impl Leadership {
     /// True while the last renewal is recent enough that no other replica can have taken over.
     pub fn held(&self) -> bool {
+        !self.left().is_zero()
+    }
+
+    /// Waits until the last renewal is too old.
+    async fn ended(&self) {
+        while self.held() {
+            tokio::time::sleep(self.left()).await;
+        }
+    }
+
+    /// How long the last renewal is good for.
+    fn left(&self) -> Duration {
         let renewed = Duration::from_millis(self.renewed_millis.load(Ordering::Acquire));
-        self.started.elapsed().saturating_sub(renewed) < self.give_up
+        self.give_up.saturating_sub(self.started.elapsed().saturating_sub(renewed))
     }
 
     /// Leadership that is held, or was lost, for as long as a test runs.
     #[cfg(test)]
     pub(crate) fn fixed(held: bool) -> Self {
-        let give_up = if held { Duration::from_secs(3600) } else { Duration::ZERO };
+        Self::lasting(if held { Duration::from_secs(3600) } else { Duration::ZERO })
+    }
+
+    /// Leadership that lasts so long from each renewal on, the first of which is now.
+    #[cfg(test)]
+    pub(crate) fn lasting(give_up: Duration) -> Self {
         Self { started: Instant::now(), renewed_millis: Arc::default(), give_up }
     }
 
-    fn renewed(&self, at: Instant) {
+    pub(crate) fn renewed(&self, at: Instant) {
         let millis = at.saturating_duration_since(self.started).as_millis();
         self.renewed_millis.store(u64::try_from(millis).unwrap_or(u64::MAX), Ordering::Release);
     }
@@ -139,8 +156,9 @@ impl Held {
         self.leadership.clone()
     }
 
-    /// Renews until `stop`, then releases. An error means that the lease is lost and the process has to start over.
-    pub async fn keep(mut self, stop: CancellationToken) -> Result<(), LeaseError> {
+    /// Renews until `stop`, then releases. While that fails, [`Leadership`] ends in time, and it is held again after the next
+    /// renewal. An error means that the lease is lost and the process has to start over.
+    pub async fn keep(self, stop: CancellationToken) -> Result<(), LeaseError> {
         let mut renewed = Instant::now();
         loop {
             tokio::select! {
@@ -151,19 +169,18 @@ impl Held {
                 () = tokio::time::sleep(self.timing.retry) => {}
             }
             let asked = Instant::now();
-            let left = self.timing.give_up.saturating_sub(renewed.elapsed());
-            let why = match tokio::time::timeout(left, self.look()).await {
-                Ok(Ok(None)) => {
+            let why = match tokio::time::timeout(self.timing.give_up, self.renew()).await {
+                Ok(Ok(true)) => {
                     renewed = asked;
                     self.leadership.renewed(asked);
                     continue;
                 }
-                Ok(Ok(Some(holder))) => return Err(self.lost(renewed, format!("{holder} holds it"))),
+                Ok(Ok(false)) => return Err(self.lost(renewed, "another replica has led".to_owned())),
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "the Kubernetes API did not answer in time".to_owned(),
             };
             tracing::warn!(lease = self.election.name(), why, "renewing the lease failed");
-            if renewed.elapsed() >= self.timing.give_up {
+            if renewed.elapsed() >= self.timing.start_over {
                 return Err(self.lost(renewed, why));
             }
         }
@@ -185,6 +202,22 @@ impl Held {
         };
         // A conflict is an error like any other: the next look tells who was faster.
         written.map(|_| None)
+    }
+
+    /// Renews the lease once. False if it is not as this replica left it, so that another may have led since.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the lease is what the writer asks for, so it cannot write it"
+    )]
+    async fn renew(&self) -> Result<bool, kube::Error> {
+        let current = self.api.get_opt(self.election.name()).await?;
+        match current.and_then(|lease| self.election.renew(&lease, Timestamp::now())) {
+            // Its resourceVersion guards the write.
+            Some(lease) => {
+                self.api.replace(self.election.name(), &PostParams::default(), &lease).await.map(|_| true)
+            }
+            None => Ok(false),
+        }
     }
 
     #[expect(
@@ -259,6 +292,12 @@ mod tests {
         fn holder(&self) -> Option<String> {
             self.lease.lock().unwrap().as_ref()?.spec.as_ref()?.holder_identity.clone()
         }
+
+        fn give_to(&self, holder: &str) {
+            if let Some(spec) = self.lease.lock().unwrap().as_mut().and_then(|lease| lease.spec.as_mut()) {
+                spec.holder_identity = Some(holder.to_owned());
+            }
+        }
     }
 
     fn reply(status: StatusCode, body: String) -> Response<Body> {
@@ -290,19 +329,38 @@ mod tests {
         assert!(leadership.held());
         server.broken.store(true, Ordering::Release);
         let began = Instant::now();
-        let lost = held.keep(CancellationToken::new()).await;
-        assert!(matches!(lost, Err(LeaseError::Lost { .. })));
-        assert!(!leadership.held());
-        assert!(began.elapsed() < Duration::from_secs(15), "{:?}", began.elapsed());
+        let led_for = async {
+            leadership.ended().await;
+            began.elapsed()
+        };
+        let (lost, led_for) = tokio::join!(held.keep(CancellationToken::new()), led_for);
+        assert!(led_for < Duration::from_secs(15), "{led_for:?}");
+        assert!(matches!(lost, Err(LeaseError::Lost { .. })), "it starts over in the end");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_holder_leads_again_once_it_can_renew_unless_another_has_led() {
+        for (found, leads) in [("a", true), ("b", false), ("", false)] {
+            let server = Server::default();
+            let held = lead(&server).await;
+            let leadership = held.leadership();
+            server.broken.store(true, Ordering::Release);
+            let kept = tokio::spawn(held.keep(CancellationToken::new()));
+            tokio::time::sleep(Duration::from_secs(30)).await;
+            assert!(!leadership.held() && !kept.is_finished());
+            server.give_to(found);
+            server.broken.store(false, Ordering::Release);
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            assert_eq!((leadership.held(), kept.is_finished()), (leads, !leads), "held by {found:?}");
+        }
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_stolen_lease_ends_leadership_at_once() {
         let server = Server::default();
         let held = lead(&server).await;
-        if let Some(spec) = server.lease.lock().unwrap().as_mut().and_then(|l| l.spec.as_mut()) {
-            spec.holder_identity = Some("b".to_owned());
-        }
-        assert!(held.keep(CancellationToken::new()).await.unwrap_err().to_string().contains("b holds it"));
+        server.give_to("b");
+        assert!(held.keep(CancellationToken::new()).await.is_err());
+        assert_eq!(server.holder().as_deref(), Some("b"));
     }
 }

@@ -19,6 +19,7 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 use operator_view::Seen;
 
+use crate::controller::cache::own;
 use crate::controller::caches::Caches;
 use crate::controller::context::name_of;
 use crate::http::{self, HttpError};
@@ -72,10 +73,6 @@ fn see(caches: &Caches, cluster: Arc<EtcdCluster>, now: Timestamp) -> Seen {
     };
     seen.keep_its_own();
     seen
-}
-
-fn own<K: Clone>(objects: impl IntoIterator<Item = Arc<K>>) -> Vec<K> {
-    objects.into_iter().map(Arc::unwrap_or_clone).collect()
 }
 
 /// The page runs no script, loads nothing, and stands in no frame.

@@ -42,7 +42,6 @@ pub enum StoreError {
     /// A key that no store takes.
     #[error("the object key {key:?} cannot be used: {source}; change the prefix or the name")]
     Key {
-        /// The key.
         key: String,
         /// What is wrong with it.
         source: object_store::path::Error,
@@ -53,7 +52,6 @@ pub enum StoreError {
     /// The settings do not make a client.
     #[error("the settings of the store of {location} cannot be used: {source}; correct spec.store")]
     Settings {
-        /// The object.
         location: String,
         /// What is wrong.
         source: object_store::Error,
@@ -79,7 +77,6 @@ pub enum StoreError {
         "reading the store's authorities from {file} failed: {source}; set ca.crt in the Secret that caSecretRef names"
     )]
     CaFile {
-        /// The file.
         file: PathBuf,
         /// What the system said.
         source: io::Error,
@@ -88,10 +85,7 @@ pub enum StoreError {
     #[error(
         "{file} holds no PEM certificate; set ca.crt in the Secret that caSecretRef names to the store's authority"
     )]
-    CaBundle {
-        /// The file.
-        file: PathBuf,
-    },
+    CaBundle { file: PathBuf },
     /// No connection.
     #[error(
         "cannot reach the object store at {endpoint} while {doing} {location}: {cause}; check that the endpoint is right and that pods may connect to it"
@@ -147,7 +141,6 @@ pub enum StoreError {
     /// No such object.
     #[error("{location} does not exist at {endpoint}; check the key and whether the backup was deleted")]
     NoObject {
-        /// The object.
         location: String,
         /// Where requests go.
         endpoint: String,
@@ -156,10 +149,7 @@ pub enum StoreError {
     #[error(
         "{location} exists already and backups are never overwritten; delete it or give the backup another name"
     )]
-    Exists {
-        /// The object.
-        location: String,
-    },
+    Exists { location: String },
     /// The store cannot do what was asked in this way.
     #[error(
         "the object store at {endpoint} does not support {doing} {location} in this way ({cause}); use another one"

@@ -9,7 +9,7 @@ use crds::store::{
     AZURE_CREDENTIAL_KEYS, AzureStore, BackupStore, GCS_CREDENTIAL_KEYS, GcsStore, S3_CREDENTIAL_KEYS,
     S3Store,
 };
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::local::LocalFileSystem;
@@ -25,6 +25,8 @@ pub use error::{Doing, StoreError};
 
 /// Optional third key of an S3 credentials Secret: temporary credentials carry it.
 const S3_SESSION_TOKEN: &str = "AWS_SESSION_TOKEN";
+/// How the names of AWS' own servers end.
+const AWS_HOSTS: [&str; 2] = [".amazonaws.com", ".amazonaws.com.cn"];
 
 /// One object in one store.
 #[derive(Clone)]
@@ -76,6 +78,10 @@ fn open_s3(spec: &S3Store, args: &StoreArgs, path: Path) -> Result<Target, Store
     if let Some(url) = &spec.endpoint {
         builder = builder.with_endpoint(url.trim_end_matches('/'));
     }
+    // AWS takes an object into a bucket that locks objects only with a checksum. Some other servers refuse requests with one.
+    if is_aws(spec.endpoint.as_deref()) {
+        builder = builder.with_checksum_algorithm(Checksum::SHA256);
+    }
     if let Some(dir) = &args.credentials_dir {
         let [id, secret] = S3_CREDENTIAL_KEYS;
         builder =
@@ -87,6 +93,14 @@ fn open_s3(spec: &S3Store, args: &StoreArgs, path: Path) -> Result<Target, Store
     let store =
         builder.build().map_err(|source| StoreError::Settings { location: location.clone(), source })?;
     Ok(Target { store: Arc::new(store), path, location, endpoint, keeps_metadata: true })
+}
+
+/// Without an endpoint requests go to AWS.
+fn is_aws(endpoint: Option<&str>) -> bool {
+    let Some(url) = endpoint else { return true };
+    let authority = url.split_once("://").map_or(url, |(_scheme, rest)| rest);
+    let host = authority.split([':', '/']).next().unwrap_or_default();
+    AWS_HOSTS.iter().any(|suffix| host.ends_with(suffix))
 }
 
 fn open_gcs(spec: &GcsStore, args: &StoreArgs, path: Path) -> Result<Target, StoreError> {
@@ -202,5 +216,35 @@ mod tests {
         };
         let store = open(&args).unwrap().store.to_string();
         assert!(store.contains("backups1") && store.contains("nightly"), "{store}");
+    }
+
+    /// No server that runs here demands checksums or refuses them, so this looks at the settings of the store's client.
+    #[test]
+    fn buckets_of_aws_that_lock_objects_get_the_checksum_that_they_demand_and_others_get_none() {
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+        let dir = tempfile::tempdir().unwrap();
+        for key in S3_CREDENTIAL_KEYS {
+            std::fs::write(dir.path().join(key), "key").unwrap();
+        }
+        for (endpoint, has_checksum) in [
+            (None, true),
+            (Some("https://s3.eu-central-1.amazonaws.com"), true),
+            (Some("https://bucket.vpce-1.s3.us-east-1.vpce.amazonaws.com:443/"), true),
+            (Some("https://s3.cn-north-1.amazonaws.com.cn"), true),
+            (Some("http://s3.storage.svc:9000"), false),
+            (Some("https://s3.amazonaws.com.example"), false),
+        ] {
+            let spec =
+                serde_json::json!({"s3": {"bucket": "backups", "endpoint": endpoint, "insecure": true}});
+            let args = StoreArgs {
+                store: serde_json::from_value(spec).unwrap(),
+                object: "1.db".to_owned(),
+                credentials_dir: Some(dir.path().to_owned()),
+                store_ca_file: None,
+                local_root: None,
+            };
+            let client = format!("{:?}", open(&args).unwrap().store);
+            assert_eq!(client.contains("checksum: Some(SHA256)"), has_checksum, "{endpoint:?}: {client}");
+        }
     }
 }

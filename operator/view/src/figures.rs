@@ -14,8 +14,6 @@ pub struct Figures {
     pub applied_index: Option<u64>,
     /// Bytes that its data takes.
     pub data_bytes: Option<u64>,
-    /// Bytes of those that are in use; a defragmentation gives the rest back.
-    pub data_in_use_bytes: Option<u64>,
     /// Size of its volume.
     pub volume_size_bytes: Option<u64>,
     /// Bytes that can still be written to its volume.
@@ -34,7 +32,6 @@ impl Figures {
             committed_index: value("etcd_server_proposals_committed_total"),
             applied_index: value("etcd_server_proposals_applied_total"),
             data_bytes: value("etcd_mvcc_db_total_size_in_bytes"),
-            data_in_use_bytes: value("etcd_mvcc_db_total_size_in_use_in_bytes"),
             volume_size_bytes: value("kvnode_volume_size_bytes"),
             volume_available_bytes: value("kvnode_volume_available_bytes"),
         }

@@ -7,7 +7,6 @@
 
 use std::collections::BTreeMap;
 
-use crds::names::ClusterNames;
 use crds::{EtcdBackup, EtcdBackupSchedule, EtcdCluster, EtcdOperation, EtcdUser};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
@@ -25,19 +24,13 @@ pub mod task;
 /// What was seen of one cluster at one moment.
 #[derive(Clone, Debug)]
 pub struct Seen {
-    /// The moment.
     pub now: Timestamp,
-    /// The cluster.
     pub cluster: EtcdCluster,
     /// Pods with the cluster's label: members and Jobs.
     pub pods: Vec<Pod>,
-    /// Schedules of its backups.
     pub schedules: Vec<EtcdBackupSchedule>,
-    /// Its backups.
     pub backups: Vec<EtcdBackup>,
-    /// Operations on it.
     pub operations: Vec<EtcdOperation>,
-    /// Its users.
     pub users: Vec<EtcdUser>,
     /// What its members say of themselves, by name, or why one says nothing. A member that was not asked has no entry.
     pub figures: BTreeMap<String, Result<Figures, String>>,
@@ -58,11 +51,6 @@ impl Seen {
         }
     }
 
-    /// Names of the cluster's objects.
-    pub fn names(&self) -> ClusterNames {
-        ClusterNames::new(&self.cluster.namespace().unwrap_or_default(), &self.cluster.name_any())
-    }
-
     /// Forgets the schedules, backups, operations and users of other clusters: the API server lists those of the namespace.
     pub fn keep_its_own(&mut self) {
         let name = self.cluster.name_any();
@@ -79,7 +67,7 @@ impl Seen {
 
     /// Members whose containers run, so that they can be asked something.
     pub fn running_members(&self) -> Vec<String> {
-        let names = self.names();
+        let names = self.cluster.names();
         let running = |pod: &&Pod| pod.status.as_ref().is_some_and(|s| s.phase.as_deref() == Some("Running"));
         let members = self.pods.iter().filter(running).map(ResourceExt::name_any);
         members.filter(|name| names.ordinal_of_pod(name).is_some()).collect()

@@ -67,7 +67,7 @@ pub fn table(members: &[Member], namespaces: Namespaces, width: Width) -> String
         head.insert(0, Cell::new("NAMESPACE"));
     }
     if width == Width::Wide {
-        head.extend(titles(&["IN-USE", "APPLIED", "ID"]));
+        head.extend(titles(&["APPLIED", "ID"]));
     }
     let line = |member: &Member| {
         let mut line = cells(member);
@@ -76,7 +76,6 @@ pub fn table(members: &[Member], namespaces: Namespaces, width: Width) -> String
         }
         if width == Width::Wide {
             let figures = member.figures.as_ref();
-            line.push(Cell::maybe(figures.and_then(|f| f.data_in_use_bytes).map(human_bytes)));
             line.push(Cell::maybe(figures.and_then(|f| f.applied_index)));
             line.push(Cell::maybe(member.id.clone()));
         }

@@ -51,9 +51,7 @@ impl Health {
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {
-    /// Its namespace.
     pub namespace: String,
-    /// Its name.
     pub name: String,
     /// How it is, in one word.
     pub health: Health,
@@ -67,7 +65,6 @@ pub struct Status {
     pub version: Option<String>,
     /// Image that they are made with.
     pub image: Option<String>,
-    /// The member that leads.
     pub leader: Option<String>,
     /// URL of the Service for clients.
     pub endpoint: Option<String>,
@@ -79,7 +76,6 @@ pub struct Status {
     pub next_backup: Option<Timestamp>,
     /// Backups, operations and users that are not done.
     pub tasks: Vec<Task>,
-    /// The members.
     pub members: Vec<Member>,
 }
 

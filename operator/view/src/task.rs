@@ -10,6 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use serde::Serialize;
 
 use super::Seen;
+use super::table::plain;
 
 /// How far work is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -42,14 +43,13 @@ impl Phase {
 pub struct Task {
     /// Kind and name of the object that asks for it.
     pub object: String,
-    /// How far it is.
     pub phase: Phase,
     /// When it was asked for.
     pub since: Option<Timestamp>,
     /// Why it is no further, from the closed set.
     #[serde(skip)]
     pub reason: Option<Reason>,
-    /// Why it is no further.
+    /// Why it is no further. Servers of others have a part in these words, and programs show them as they are.
     pub message: String,
 }
 
@@ -104,7 +104,7 @@ impl Task {
 
     fn new(kind: &str, metadata: &ObjectMeta, phase: Phase, conditions: &[Condition]) -> Self {
         let ready = find(conditions, ConditionType::Ready);
-        let message = ready.map(|condition| condition.message.clone());
+        let message = ready.map(|condition| plain(&condition.message));
         Self {
             object: format!("{kind} {}", metadata.name.as_deref().unwrap_or_default()),
             phase,
@@ -128,4 +128,25 @@ pub fn under_way(seen: &Seen) -> Vec<Task> {
     let mut tasks: Vec<Task> = backups.chain(operations).chain(users).filter(Task::is_under_way).collect();
     tasks.sort_by(|a, b| (a.since, &a.object).cmp(&(b.since, &b.object)));
     tasks
+}
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
+    use super::*;
+
+    #[test]
+    fn what_others_say_of_work_commands_no_terminal() {
+        let ready = Condition {
+            type_: ConditionType::Ready.as_str().to_owned(),
+            status: ConditionStatus::False.as_str().to_owned(),
+            reason: "BackupFailed".to_owned(),
+            message: "the store said \x1b]0;owned\x07".to_owned(),
+            observed_generation: None,
+            last_transition_time: Time(Timestamp::UNIX_EPOCH),
+        };
+        let task = Task::new("EtcdBackup", &ObjectMeta::default(), Phase::Failed, &[ready]);
+        assert_eq!(task.message, "the store said  ]0;owned ");
+    }
 }

@@ -64,6 +64,15 @@ validations:
     || (has(object.spec.template.spec.automountServiceAccountToken)
     && !object.spec.template.spec.automountServiceAccountToken)
   message: the operator may not make pods that mount a token of the Kubernetes API by themselves
+# A Service is sent what is meant for its external addresses, wherever they are. Those that a person gave it stay.
+- expression: >-
+    request.resource.resource != 'services' || object == null || !has(object.spec.externalIPs)
+    || (oldObject != null && has(oldObject.spec.externalIPs) && object.spec.externalIPs == oldObject.spec.externalIPs)
+  message: the operator may not make Services that take the addresses of others
+- expression: >-
+    request.resource.resource != 'networkpolicies' || object == null
+    || (has(object.spec.podSelector.matchLabels) && 'kvnode.io/cluster' in object.spec.podSelector.matchLabels)
+  message: the operator may open or close the way to members alone
 - expression: >-
     request.resource.resource != 'persistentvolumes' || (request.operation == 'UPDATE'
     && object.spec.persistentVolumeReclaimPolicy == 'Retain' && has(oldObject.spec.claimRef)

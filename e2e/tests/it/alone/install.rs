@@ -1,12 +1,19 @@
+use std::time::Duration;
+
 use anyhow::{Context, Result, ensure};
 use e2e::{
     cluster::{Cluster, HEAL_LIMIT},
     manifests, operator,
     scenario::Scenario,
     trial::Trial,
+    wait::{Seen, until},
+    writer::{self, Writer},
 };
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, api::ListParams};
+
+/// The API server hears of a policy, and of the end of a cluster, a moment later.
+const HEARD_LIMIT: Duration = Duration::from_secs(60);
 
 #[test]
 fn helm_install_runs_the_operator_unprivileged() {
@@ -87,4 +94,56 @@ async fn pods(cluster: &Cluster) -> Result<Vec<String>> {
         uids.push(cluster.pod_uid(&pod).await?);
     }
     Ok(uids)
+}
+
+#[test]
+fn the_data_outlives_the_definitions() {
+    Scenario::run_alone("definitions", async |scenario| {
+        let cluster = Cluster::applied(scenario, "core", 3).await?;
+        let mut writer = Writer::start(&cluster).await?;
+        writer.acknowledged_more(50, Duration::from_secs(60)).await?;
+        let written = writer.stop().await?;
+        let uid = cluster.get().await?.metadata.uid.context("a cluster has a UID")?;
+
+        let definition = "customresourcedefinition/etcdclusters.kvnode.io";
+        let deleted = scenario.kubectl(&["delete", definition, "--timeout=120s"]).await;
+        operator::install_again(&scenario.context).await?;
+        deleted?;
+        scenario.kubectl(&["wait", "--for=condition=Established", definition, "--timeout=60s"]).await?;
+
+        let source = format!("bootstrap: {{fromVolumes: {{clusterUid: {uid}}}}}");
+        scenario.apply(&manifests::with_spec(&manifests::cluster("core", 3), &[&source])).await?;
+        cluster.wait_ready(HEAL_LIMIT).await?;
+        writer::all_there(&written, &cluster).await
+    });
+}
+
+#[test]
+fn a_protected_clusters_volume_can_be_deleted_only_once_the_cluster_is() {
+    Scenario::run_alone("protected", async |scenario| {
+        Cluster::applied(scenario, "core", 1).await?;
+        operator::install_with_protection(&scenario.context).await?;
+        let outcome = protected(scenario).await;
+        operator::install_again(&scenario.context).await?;
+        outcome
+    });
+}
+
+async fn protected(scenario: &Scenario) -> Result<()> {
+    let delete = ["delete", "pvc", "data-core-0", "--dry-run=server"];
+    until("the API server to keep the volume", HEARD_LIMIT, async || {
+        Ok(match scenario.kubectl(&delete).await {
+            Err(error) if format!("{error:#}").contains("ReplaceMember") => Seen::Done(()),
+            other => Seen::NotYet(format!("{other:?}")),
+        })
+    })
+    .await?;
+    let scaled =
+        scenario.kubectl(&["scale", "statefulset", "core", "--replicas=0", "--dry-run=server"]).await;
+    ensure!(scaled.is_err(), "the members can be scaled away: {scaled:?}");
+    scenario.kubectl(&["delete", "etcdcluster", "core", "--timeout=60s"]).await?;
+    until("the volume to be free to go", HEARD_LIMIT, async || {
+        scenario.kubectl(&delete).await.map(|_| Seen::Done(()))
+    })
+    .await
 }

@@ -8,7 +8,7 @@ fn two_releases_look_after_a_namespace_each() {
         scenario.kubectl(&["create", "namespace", &other]).await?;
         let outcome = side_by_side(scenario, &other).await;
         operator::uninstall_second(&scenario.context).await?;
-        scenario.kubectl(&["delete", "namespace", &other, "--timeout=120s"]).await?;
+        scenario.kubectl(&["delete", "namespace", &other, "--wait=false"]).await?;
         operator::install_again(&scenario.context).await?;
         outcome
     });

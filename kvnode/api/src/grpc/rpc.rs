@@ -140,9 +140,26 @@ impl Methods {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use kvnode_metrics::MetricsLevel;
+    use prost_reflect::{DescriptorPool, MethodDescriptor};
 
     use super::*;
+
+    /// The tests of access rights ask for each method that is served, so they ask for each method that there is.
+    #[test]
+    fn every_method_that_is_defined_is_served() {
+        let pool = DescriptorPool::decode(kvnode_proto::DESCRIPTORS).unwrap();
+        let path =
+            |method: MethodDescriptor| format!("/{}/{}", method.parent_service().full_name(), method.name());
+        let defined: BTreeSet<String> =
+            pool.services().flat_map(|service| service.methods().map(path).collect::<Vec<_>>()).collect();
+        // The health service is defined beside its code.
+        let served = Rpc::ALL.iter().filter(|rpc| rpc.service() != "grpc.health.v1.Health");
+        let served: BTreeSet<String> = served.map(|rpc| rpc.path().to_owned()).collect();
+        assert_eq!(defined, served);
+    }
 
     #[test]
     fn each_method_is_found_by_its_path() {

@@ -37,17 +37,6 @@ pub enum Kind {
     Heap,
 }
 
-impl Kind {
-    pub fn of(path: &str) -> Option<Self> {
-        match path.strip_prefix("/debug/pprof/")? {
-            "" => Some(Self::Index),
-            "profile" => Some(Self::Cpu),
-            "heap" => Some(Self::Heap),
-            _ => None,
-        }
-    }
-}
-
 /// The answer to [`Kind::Index`].
 pub const INDEX: &str = "profile?seconds=30: the CPU, by functions\nheap: the memory, by what holds it\n";
 

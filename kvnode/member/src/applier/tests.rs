@@ -238,3 +238,16 @@ fn a_defragmentation_is_counted_as_long_as_its_file_is_written() {
     assert_eq!(metrics.disk.defrag_inflight.get(), 0);
     assert_eq!(callers[0].try_recv(), Ok(Err(MemberError::NotSaved)), "it failed");
 }
+
+/// So the leader can keep its place while its own file is written.
+#[test]
+fn writes_go_on_while_a_defragmentation_writes_its_file() {
+    let mut applying = Applying::new(|_| {});
+    applying.settle().expect("the first file").run(&mut Effects::new());
+    let (done, mut wait) = tokio::sync::oneshot::channel();
+    applying.jobs.extend([ApplyJob::Written(Some(1)), ApplyJob::Checkpoint(done)]);
+    let _being_written = applying.settle().expect("a file for the caller");
+    applying.put("meanwhile");
+    assert!(names(&applying.effects()).contains(&"answers"), "the write waits for the file");
+    assert!(wait.try_recv().is_err(), "the caller is told of a file that is not there yet");
+}

@@ -20,6 +20,9 @@ use super::free_ports;
 /// Longer than anything takes on a busy machine; only a failing test waits that long.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
+/// Between two looks at a process: what it does next needs the processor, too.
+const LOOK_INTERVAL: Duration = Duration::from_millis(5);
+
 /// How a member is started.
 #[derive(Default)]
 pub struct Options {
@@ -223,7 +226,7 @@ impl Member {
                 return status;
             }
             assert!(Instant::now() < deadline, "still running:\n{}", self.log_text());
-            thread::yield_now();
+            thread::sleep(LOOK_INTERVAL);
         }
     }
 
@@ -310,7 +313,7 @@ pub fn get(port: u16, path: &str) -> (u16, String) {
             Ok(stream) => break stream,
             Err(error) => assert!(Instant::now() < deadline, "port {port}: {error}"),
         }
-        thread::yield_now();
+        thread::sleep(LOOK_INTERVAL);
     };
     write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").unwrap();
     let mut text = String::new();

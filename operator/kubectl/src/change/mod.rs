@@ -48,23 +48,11 @@ pub async fn backup(kubernetes: &Kubernetes, args: &BackupArgs) -> Result<ExitCo
     create(kubernetes, &backup, *manner, Task::of_backup).await
 }
 
-/// Restarts every member.
+/// Has the operator work on every member, one after the other.
 ///
 /// # Errors
-/// If the restart cannot be asked for, or is given up.
-pub async fn restart(kubernetes: &Kubernetes, args: &WorkArgs) -> Result<ExitCode, Failure> {
-    on_every_member(kubernetes, args, OperationKind::Restart).await
-}
-
-/// Gives unused space back on every member.
-///
-/// # Errors
-/// If the defragmentation cannot be asked for, or is given up.
-pub async fn defragment(kubernetes: &Kubernetes, args: &WorkArgs) -> Result<ExitCode, Failure> {
-    on_every_member(kubernetes, args, OperationKind::Defragment).await
-}
-
-async fn on_every_member(
+/// If that cannot be asked for, or is given up.
+pub async fn on_every_member(
     kubernetes: &Kubernetes,
     args: &WorkArgs,
     kind: OperationKind,
@@ -89,54 +77,35 @@ pub async fn move_leader(kubernetes: &Kubernetes, args: &MoveLeaderArgs) -> Resu
     create(kubernetes, &operation, *manner, Task::of_operation).await
 }
 
-/// Keeps the operator from changing a cluster.
+/// Keeps the operator from changing a cluster, or ends that.
 ///
 /// # Errors
 /// If the cluster cannot be changed.
-pub async fn pause(kubernetes: &Kubernetes, args: &PauseArgs) -> Result<ExitCode, Failure> {
-    wish(kubernetes, &args.target, Wish::Pause, args.dry_run).await?;
+pub async fn pause(kubernetes: &Kubernetes, args: &PauseArgs, asked: Wish) -> Result<ExitCode, Failure> {
+    wish(kubernetes, &args.target, asked, args.dry_run).await?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// Ends a pause.
-///
-/// # Errors
-/// If the cluster cannot be changed.
-pub async fn resume(kubernetes: &Kubernetes, args: &PauseArgs) -> Result<ExitCode, Failure> {
-    wish(kubernetes, &args.target, Wish::Resume, args.dry_run).await?;
-    Ok(ExitCode::SUCCESS)
-}
-
-/// Puts the members to sleep.
+/// Puts the members to sleep, or wakes them.
 ///
 /// # Errors
 /// If that cannot be asked for, or takes too long.
-pub async fn hibernate(kubernetes: &Kubernetes, args: &WorkArgs) -> Result<ExitCode, Failure> {
-    let name = &args.target.cluster;
-    ask(&format!("no member of {name} runs, and no client is served, until {name} is woken"), args.manner)?;
-    until_granted(kubernetes, args, Wish::Hibernate).await
-}
-
-/// Wakes the members.
-///
-/// # Errors
-/// If that cannot be asked for, or takes too long.
-pub async fn wake(kubernetes: &Kubernetes, args: &WorkArgs) -> Result<ExitCode, Failure> {
-    until_granted(kubernetes, args, Wish::Wake).await
-}
-
-async fn until_granted(
+pub async fn hibernate(
     kubernetes: &Kubernetes,
     WorkArgs { target, manner }: &WorkArgs,
     asked: Wish,
 ) -> Result<ExitCode, Failure> {
+    let name = &target.cluster;
+    if asked == Wish::Hibernate {
+        ask(&format!("no member of {name} runs, and no client is served, until {name} is woken"), *manner)?;
+    }
     wish(kubernetes, target, asked, manner.dry_run).await?;
     if let Some(state) = asked.granted_by()
         && !manner.dry_run
         && !manner.no_wait
     {
         let how_far = |cluster: &EtcdCluster| Task::until(cluster, state);
-        let task = follow(&kubernetes.api(), &target.cluster, limit(*manner), how_far).await?;
+        let task = follow(&kubernetes.api(), name, limit(*manner), how_far).await?;
         say(&format!("{}: {}\n", task.object, task.message));
     }
     Ok(ExitCode::SUCCESS)

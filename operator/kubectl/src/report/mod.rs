@@ -48,7 +48,7 @@ pub async fn run(kubernetes: &Kubernetes, args: &ReportArgs) -> Result<ExitCode,
     let mut report = Report::default();
     report.add("status.txt", Ok(summary(&seen)));
     report.add("versions.txt", versions(kubernetes).await);
-    add_objects(&mut report, kubernetes, &seen.names()).await;
+    add_objects(&mut report, kubernetes, &seen.cluster.names()).await;
     for (file, path) in [("metrics.txt", "/metrics"), ("report.json", kvnode_contract::REPORT_PATH)] {
         for (member, answer) in kubernetes.ask_members(&seen, path).await {
             report.add(&format!("members/{member}/{file}"), answer);
@@ -71,7 +71,7 @@ pub async fn run(kubernetes: &Kubernetes, args: &ReportArgs) -> Result<ExitCode,
 }
 
 fn default_file(seen: &Seen) -> PathBuf {
-    let (names, now) = (seen.names(), seen.now.strftime("%Y%m%dT%H%M%SZ"));
+    let (names, now) = (seen.cluster.names(), seen.now.strftime("%Y%m%dT%H%M%SZ"));
     format!("kvnode-{}-{}-{now}.tar.gz", names.namespace(), names.cluster()).into()
 }
 

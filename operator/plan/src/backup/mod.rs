@@ -29,11 +29,8 @@ use crate::report::Note;
 /// All facts about one backup at one moment.
 #[derive(Clone, Debug)]
 pub struct ObservedBackup {
-    /// The moment.
     pub now: Timestamp,
-    /// How the operator was installed.
     pub settings: Settings,
-    /// The object.
     pub backup: EtcdBackup,
     /// The cluster it names, if it exists.
     pub cluster: Option<EtcdCluster>,
@@ -84,9 +81,7 @@ pub struct BackupPlan {
 /// One Job, so exactly that a later one of the same name is another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JobRef {
-    /// Its name.
     pub name: String,
-    /// Its UID.
     pub uid: String,
 }
 
@@ -146,9 +141,7 @@ impl BackupResult {
 /// All facts about one schedule at one moment.
 #[derive(Clone, Debug)]
 pub struct ObservedSchedule {
-    /// The moment.
     pub now: Timestamp,
-    /// The object.
     pub schedule: EtcdBackupSchedule,
     /// The cluster it names, if it exists.
     pub cluster: Option<EtcdCluster>,
@@ -176,9 +169,7 @@ pub struct SchedulePlan {
 /// A backup that may go.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpiredBackup {
-    /// Its name.
     pub name: String,
-    /// Its UID.
     pub uid: String,
     /// What to write to it first, unless it is there already.
     pub mark: Option<ExpiryMark>,

@@ -13,6 +13,7 @@ use crds::{EtcdBackup, EtcdCluster};
 
 use super::schedule::scheduled_for;
 use super::{ExpiredBackup, ExpiryMark};
+use crate::observed::has_finalizer;
 
 /// Successful backups beyond `retention.keepLast` and failed ones beyond `failedHistoryLimit`, the oldest first.
 /// What is under way, being deleted already or still needed for a restore is left alone.
@@ -77,11 +78,11 @@ fn beyond(backups: &[&EtcdBackup], phase: BackupPhase, keep: usize) -> Vec<Expir
 /// object until the stored one is gone. Both are written at once, and only to the very version that was looked at.
 fn mark(backup: &EtcdBackup) -> Option<ExpiryMark> {
     let meta = &backup.metadata;
-    let mut finalizers = meta.finalizers.clone().unwrap_or_default();
-    let held = finalizers.iter().any(|finalizer| finalizer == STORED_OBJECT_FINALIZER);
+    let held = has_finalizer(meta, STORED_OBJECT_FINALIZER);
     if backup.is_expired() && held {
         return None;
     }
+    let mut finalizers = meta.finalizers.clone().unwrap_or_default();
     if !held {
         finalizers.push(STORED_OBJECT_FINALIZER.to_owned());
     }

@@ -7,7 +7,7 @@ use crds::cluster::DeletionPolicy;
 use crds::conditions::{
     ConditionStatus, ConditionType, NewCondition, find, hold_for, is, set_condition, whole_seconds,
 };
-use crds::names::{ClusterNames, STORED_OBJECT_FINALIZER, TEMPLATE_HASH_ANNOTATION, backup_verify_job};
+use crds::names::{ClusterNames, STORED_OBJECT_FINALIZER, backup_verify_job};
 use crds::progress::Wait;
 use crds::units::human_bytes;
 use crds::{EtcdCluster, Reason};
@@ -17,15 +17,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::{BackupPlan, BackupResult, FinalizerChange, JobRef, ObservedBackup};
 use crate::limits;
-use crate::observed::{JobActivity, JobOutcome, JobView, PodTrouble};
+use crate::observed::{JobActivity, JobOutcome, JobView, PodTrouble, has_finalizer};
 use crate::report::{Note, NoteKind, Related};
-use crate::resources::{
-    BackedUpCluster, JobContext, backup_job, delete_job, job_templates, object_key, store_secrets,
-    token_trouble,
-};
-use crate::restore::secret_trouble;
+use crate::resources::{BackedUpCluster, JobContext, backup_job, delete_job, job_templates, object_key};
+use crate::restore::store_trouble;
 use crate::validate::check_size;
-use crate::wanted::operator_secret;
 
 /// How the message of a backup that failed ends.
 pub const TRY_AGAIN: &str = "; create another EtcdBackup to try again";
@@ -69,7 +65,9 @@ pub fn plan_backup(observed: &ObservedBackup) -> BackupPlan {
         return plan;
     }
     // Before anything is stored, and also when the policy is changed after that.
-    if observed.backup.spec.deletion_policy == DeletionPolicy::Delete && !has_finalizer(observed) {
+    if observed.backup.spec.deletion_policy == DeletionPolicy::Delete
+        && !has_finalizer(&observed.backup.metadata, STORED_OBJECT_FINALIZER)
+    {
         plan.finalizer = FinalizerChange::Add;
     }
     // What has ended stays as it was told, also when its Job is long gone.
@@ -127,11 +125,6 @@ fn context(observed: &ObservedBackup) -> JobContext {
 /// True for a cluster that took the name of the one that this is a backup of.
 fn is_another(observed: &ObservedBackup, cluster: &EtcdCluster) -> bool {
     observed.backup.cluster_uid().is_some_and(|uid| Some(uid) != cluster.metadata.uid.as_deref())
-}
-
-fn has_finalizer(observed: &ObservedBackup) -> bool {
-    let finalizers = observed.backup.metadata.finalizers.as_deref().unwrap_or_default();
-    finalizers.iter().any(|f| f == STORED_OBJECT_FINALIZER)
 }
 
 /// Makes the Job if nothing is in its way. What is in its way for too long ends the backup: until then its schedule makes no
@@ -194,15 +187,10 @@ fn wanted_job(observed: &ObservedBackup) -> Result<Job, Outcome> {
         );
         return Err(Outcome::failed(Reason::ClusterMissing, message));
     }
-    if let Some(message) = token_trouble(&spec.store, observed.settings.token_endpoints) {
-        return Err(Outcome::pending(Reason::InvalidSpec, message));
+    if let Some((reason, message)) = store_trouble(&spec.store, &observed.settings, &observed.secrets) {
+        return Err(Outcome::pending(reason, message));
     }
-    for secret in store_secrets(&spec.store) {
-        if let Some((reason, message)) = secret_trouble(&secret, &observed.secrets) {
-            return Err(Outcome::pending(reason, message));
-        }
-    }
-    let operator_secret = operator_secret(cluster);
+    let operator_secret = cluster.names().operator_secret();
     if !observed.secrets.contains_key(&operator_secret) {
         let message =
             format!("Secret {operator_secret}, with which to reach the members, does not exist yet");
@@ -245,7 +233,9 @@ fn with_job(observed: &ObservedBackup, job: &JobView, plan: &mut BackupPlan) -> 
     let status = &mut plan.status;
     status.started_at = job.started_at.map(|at| Time(whole_seconds(at)));
     match job.outcome {
-        JobOutcome::Running if is_outdated(observed, job) => {
+        JobOutcome::Running
+            if !job.terminating && wanted_job(observed).is_ok_and(|wanted| job.is_outdated(&wanted)) =>
+        {
             plan.outdated_job = Some(JobRef { name: job.name.clone(), uid: job.uid.clone() });
             let message = format!("Job {} is made anew, as the spec says now", job.name);
             Outcome { phase: BackupPhase::Running, reason: Reason::Running, message }
@@ -257,23 +247,9 @@ fn with_job(observed: &ObservedBackup, job: &JobView, plan: &mut BackupPlan) -> 
         }
         JobOutcome::Failed => {
             end(job, status, observed.now);
-            let said = job.said.clone().or_else(|| job.failure.clone());
-            let why = said.unwrap_or_else(|| "it gave no reason".to_owned());
-            Outcome::failed(Reason::JobFailed, format!("{why}{TRY_AGAIN}"))
+            Outcome::failed(Reason::JobFailed, format!("{}{TRY_AGAIN}", job.error()))
         }
     }
-}
-
-/// True for a Job of a former spec that is not at work: the correction of what keeps it from starting must reach it. One
-/// that is at work goes on.
-fn is_outdated(observed: &ObservedBackup, job: &JobView) -> bool {
-    if job.activity != JobActivity::Idle || job.terminating {
-        return false;
-    }
-    wanted_job(observed).is_ok_and(|wanted| {
-        let annotations = wanted.metadata.annotations.unwrap_or_default();
-        annotations.get(TEMPLATE_HASH_ANNOTATION) != job.template_hash.as_ref()
-    })
 }
 
 fn end(job: &JobView, status: &mut EtcdBackupStatus, now: Timestamp) {
@@ -285,11 +261,10 @@ fn end(job: &JobView, status: &mut EtcdBackupStatus, now: Timestamp) {
 fn running(job: &JobView, now: Timestamp) -> Outcome {
     let name = &job.name;
     let running = |reason, message| Outcome { phase: BackupPhase::Running, reason, message };
-    if let Some(refusal) = job.refusal.as_ref().filter(|refusal| job.lacks_pod && refusal.lasts(now)) {
+    if let Some(refusal) = job.refused(now) {
         let message = format!(
-            "the pod of Job {name} cannot be created: {}; raise the quota or correct the policy that refuses it, or \
-             change spec.jobTemplate here or in the EtcdCluster; it is tried again by itself",
-            refusal.message
+            "the pod of Job {name} cannot be created: {refusal}; raise the quota or correct the policy that refuses it, or \
+             change spec.jobTemplate here or in the EtcdCluster; it is tried again by itself"
         );
         return running(Reason::PodRefused, message);
     }
@@ -308,14 +283,14 @@ fn running(job: &JobView, now: Timestamp) -> Outcome {
             );
             running(Reason::PodUnschedulable, message)
         }
-        Some(PodTrouble::Failing { message, .. }) => {
+        Some(PodTrouble::Failing { message }) => {
             running(Reason::PodFailing, format!("Job {name}: {message}"))
         }
         None => match (&job.said, job.failures) {
             (Some(said), 1..) => {
                 running(Reason::JobFailed, format!("an attempt of Job {name} failed and is repeated: {said}"))
             }
-            _ => running(Reason::Running, format!("Job {name} runs")),
+            _ => running(Reason::Running, format!("Job {name} runs; its log tells how far it is")),
         },
     }
 }
@@ -391,7 +366,7 @@ fn tell(observed: &ObservedBackup, plan: &mut BackupPlan, outcome: &Outcome) {
 
 /// The object goes; what it stored goes first if its policy says so and it can be reached.
 fn delete(observed: &ObservedBackup, plan: &mut BackupPlan) {
-    if !has_finalizer(observed) {
+    if !has_finalizer(&observed.backup.metadata, STORED_OBJECT_FINALIZER) {
         return;
     }
     let retain = observed.backup.spec.deletion_policy == DeletionPolicy::Retain;
@@ -429,7 +404,7 @@ fn delete(observed: &ObservedBackup, plan: &mut BackupPlan) {
                 return;
             }
             JobOutcome::Succeeded => None,
-            JobOutcome::Failed => Some(job.said.clone().or_else(|| job.failure.clone()).unwrap_or_default()),
+            JobOutcome::Failed => Some(job.error()),
         },
     };
     // A finalizer that waits for a store that is gone would never let the object go.
@@ -462,11 +437,6 @@ fn unreachable(observed: &ObservedBackup) -> Option<String> {
     if observed.namespace_terminating {
         return Some("no Job can run in a namespace that is being deleted".to_owned());
     }
-    let store = &observed.backup.spec.store;
-    if let Some(message) = token_trouble(store, observed.settings.token_endpoints) {
-        return Some(message);
-    }
-    store_secrets(store)
-        .iter()
-        .find_map(|secret| secret_trouble(secret, &observed.secrets).map(|(_, message)| message))
+    let trouble = store_trouble(&observed.backup.spec.store, &observed.settings, &observed.secrets);
+    trouble.map(|(_, message)| message)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crds::backup::{BackupPhase, EtcdBackupSpec};
 use crds::conditions::{ConditionStatus, ConditionType, NewCondition, find, set_condition, whole_seconds};
-use crds::names::{CLUSTER_LABEL, CLUSTER_UID_LABEL, SCHEDULE_LABEL};
+use crds::names::{CLUSTER_UID_LABEL, SCHEDULE_LABEL};
 use crds::progress::Wait;
 use crds::schedule::EtcdBackupScheduleStatus;
 use crds::{EtcdBackup, EtcdBackupSchedule, Reason};
@@ -17,6 +17,7 @@ use super::{ObservedSchedule, SchedulePlan};
 use crate::clock::{Clock, ClockError};
 use crate::limits;
 use crate::report::{Note, NoteKind, Related};
+use crate::resources::{Component, labels_without_owner};
 use crate::validate::check_size;
 
 /// Annotation on a backup with the moment it was due.
@@ -215,16 +216,14 @@ pub fn of_schedule(
     due: Timestamp,
 ) -> EtcdBackup {
     let spec = &schedule.spec;
-    let uid = cluster_uid.map(|uid| (CLUSTER_UID_LABEL.to_owned(), uid.to_owned()));
-    let labels = [
-        (SCHEDULE_LABEL.to_owned(), schedule.metadata.name.clone().unwrap_or_default()),
-        (CLUSTER_LABEL.to_owned(), spec.cluster_ref.name.clone()),
-    ];
+    let mut labels = labels_without_owner(&spec.cluster_ref.name, Component::Backup);
+    labels.insert(SCHEDULE_LABEL.to_owned(), schedule.metadata.name.clone().unwrap_or_default());
+    labels.extend(cluster_uid.map(|uid| (CLUSTER_UID_LABEL.to_owned(), uid.to_owned())));
     EtcdBackup {
         metadata: ObjectMeta {
             name: Some(name),
             namespace: schedule.metadata.namespace.clone(),
-            labels: Some(labels.into_iter().chain(uid).collect()),
+            labels: Some(labels),
             annotations: Some(BTreeMap::from([(SCHEDULED_FOR_ANNOTATION.to_owned(), due.to_string())])),
             // No owner: backups outlive their schedule.
             ..ObjectMeta::default()

@@ -13,7 +13,6 @@ use crate::version::Version;
 /// A member as the member list has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Its ID.
     pub id: MemberId,
     /// Its name; empty until it has started for the first time.
     pub name: String,
@@ -40,7 +39,6 @@ impl Member {
 pub struct MemberList {
     /// Cluster ID in the answer's header.
     pub cluster_id: ClusterId,
-    /// The members.
     pub members: Vec<Member>,
 }
 
@@ -66,13 +64,10 @@ pub enum ReadAnswer {
 /// A member that serves, as its Status call says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServingMember {
-    /// Its own ID.
     pub member_id: MemberId,
-    /// Its cluster's ID.
     pub cluster_id: ClusterId,
     /// The leader it knows, if any.
     pub leader: Option<MemberId>,
-    /// Raft term it is in.
     pub raft_term: u64,
     /// The voters by its own state, sorted, without asking the others; `None` if it did not tell.
     pub voters: Option<Vec<MemberId>>,
@@ -111,11 +106,9 @@ pub struct ServingMember {
 /// Hash of a member's keys up to a revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyHash {
-    /// The revision.
     pub revision: i64,
     /// The revision up to which the member had forgotten its history. Only hashes of which it is the same can be compared.
     pub compacted: i64,
-    /// The hash.
     pub hash: u32,
 }
 
@@ -128,7 +121,6 @@ pub enum MemberAnswer {
     Reported(MemberReport),
     /// It speaks a version of the contract that this operator does not know.
     UnknownContract {
-        /// The version.
         version: u32,
         /// What it answers by etcd's API, if it serves.
         serving: Option<ServingMember>,
@@ -144,6 +136,13 @@ impl MemberAnswer {
             Self::Reported(_) => None,
         }
     }
+}
+
+/// What those members say that serve, with their ordinals.
+pub fn serving_members(
+    answers: &BTreeMap<Ordinal, Reading<MemberAnswer>>,
+) -> impl Iterator<Item = (Ordinal, &ServingMember)> {
+    answers.iter().filter_map(|(ordinal, answer)| Some((*ordinal, answer.fresh()?.serving()?)))
 }
 
 /// The serving voters whose word counts for the cluster, of those that may disagree about who its members are: the most
@@ -173,10 +172,8 @@ pub fn electorate<'a, P: Copy + Ord>(serving: impl Iterator<Item = (P, &'a Servi
 
 /// Whether clients have to be users, by the word of the first member that tells it of those whose word counts.
 pub fn authentication(answers: &BTreeMap<Ordinal, Reading<MemberAnswer>>) -> Option<Authentication> {
-    let serving =
-        || answers.iter().filter_map(|(ordinal, answer)| Some((*ordinal, answer.fresh()?.serving()?)));
-    let told = |ordinal: Ordinal| serving().find(|(other, _)| *other == ordinal)?.1.authentication;
-    electorate(serving()).into_iter().find_map(told)
+    let told = |ordinal: Ordinal| answers.get(&ordinal)?.fresh()?.serving()?.authentication;
+    electorate(serving_members(answers)).into_iter().find_map(told)
 }
 
 /// What the members make of the password that the spec gives to root.
@@ -193,6 +190,8 @@ pub enum PasswordAnswer {
 /// The members joined with the ordinals they belong to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterView<'a> {
+    /// The list that tells of them.
+    pub list: &'a MemberList,
     /// Members of an ordinal, in the member list's order of ordinals.
     pub placed: Vec<(Ordinal, &'a Member)>,
     /// Members whose peer URL is none of our pods'.
@@ -215,7 +214,7 @@ impl<'a> ClusterView<'a> {
         placed.sort_by_key(|(ordinal, member)| (*ordinal, member.id));
         let named = |m: &&'a Member| names.ordinal_of_pod(&m.name).map(|ordinal| (Ordinal(ordinal), *m));
         let misplaced = foreign.iter().filter_map(named).collect();
-        Self { placed, foreign, misplaced }
+        Self { list, placed, foreign, misplaced }
     }
 
     /// True if the pod of an ordinal is a member's, by URL or by name.
@@ -230,8 +229,7 @@ impl<'a> ClusterView<'a> {
 
     /// True if it is a member, wherever it is.
     pub fn has(&self, id: MemberId) -> bool {
-        let placed = self.placed.iter().map(|(_, m)| *m);
-        placed.chain(self.foreign.iter().copied()).any(|m| m.id == id)
+        self.list.members.iter().any(|member| member.id == id)
     }
 
     /// The member of an ordinal.
@@ -259,13 +257,6 @@ impl<'a> ClusterView<'a> {
     /// Number of voters, foreign ones included: they count for quorum.
     pub fn voter_count(&self) -> usize {
         self.electors().count()
-    }
-
-    /// Every voter's ID, foreign ones included, in order, as a member reports them.
-    pub fn voter_ids(&self) -> Vec<MemberId> {
-        let mut ids: Vec<_> = self.electors().map(|(_, member)| member.id).collect();
-        ids.sort_unstable();
-        ids
     }
 }
 

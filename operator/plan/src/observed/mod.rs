@@ -17,11 +17,11 @@ use kvnode_contract::CertificatesInUse;
 
 pub use members::{
     ClusterView, KeyHash, Member, MemberAnswer, MemberList, PasswordAnswer, ReadAnswer, ServingMember,
-    authentication, electorate, quorum,
+    authentication, electorate, quorum, serving_members,
 };
 pub use objects::{
     ClaimRef, ContainerState, JobActivity, JobOutcome, JobView, PodPhase, PodRef, PodTrouble, PodView,
-    Resize, StatefulSetView, VolumePhase, VolumeView, load_balancer, owner_uid,
+    Resize, StatefulSetView, VolumePhase, VolumeView, has_finalizer, load_balancer, owner_uid,
 };
 pub use refusal::Refusal;
 
@@ -96,16 +96,12 @@ pub enum IdentityView {
     Absent,
     /// It is there and reads well.
     Present {
-        /// What it says.
         record: IdentityRecord,
         /// Its resourceVersion, for a compare-and-swap write.
         resource_version: String,
     },
     /// It is there and does not read: nothing may be decided on a guess.
-    Malformed {
-        /// What is wrong.
-        error: String,
-    },
+    Malformed { error: String },
 }
 
 impl IdentityView {
@@ -124,10 +120,7 @@ pub enum StorageClassView {
     /// The named class exists, or none was named and there is a default.
     Usable,
     /// The named class does not exist.
-    Missing {
-        /// Its name.
-        name: String,
-    },
+    Missing { name: String },
     /// None was named and there is no default class.
     NoDefault,
     /// Not looked up, or not readable.
@@ -137,9 +130,7 @@ pub enum StorageClassView {
 /// All facts about one cluster at one moment.
 #[derive(Clone, Debug)]
 pub struct Observed {
-    /// The moment.
     pub now: Timestamp,
-    /// How the operator was installed.
     pub settings: Settings,
     /// The object with its spec and last status. Status is only read to keep transition times and to notice
     /// transitions, never to decide.

@@ -22,6 +22,11 @@ pub fn owner_uid(meta: &ObjectMeta) -> Option<&str> {
     owners.iter().find(|o| o.controller == Some(true)).map(|o| o.uid.as_str())
 }
 
+/// True if an object that is deleted stays until this finalizer is taken off.
+pub fn has_finalizer(meta: &ObjectMeta, finalizer: &str) -> bool {
+    meta.finalizers.iter().flatten().any(|held| held == finalizer)
+}
+
 /// Names and addresses of a Service's load balancer, as they can stand in a certificate.
 pub fn load_balancer(service: &Service) -> Vec<String> {
     let status = service.status.as_ref().and_then(|status| status.load_balancer.as_ref());
@@ -37,7 +42,6 @@ pub fn load_balancer(service: &Service) -> Vec<String> {
 /// The StatefulSet as it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StatefulSetView {
-    /// UID of the set.
     pub uid: String,
     /// UID of its controller.
     pub owner_uid: Option<String>,
@@ -86,7 +90,6 @@ impl StatefulSetView {
 /// One pod, so exactly that a replacement of the same name is another one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodRef {
-    /// Name.
     pub name: String,
     /// UID: precondition of every write and delete.
     pub uid: String,
@@ -124,38 +127,23 @@ pub enum ContainerState {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PodTrouble {
     /// No node takes it.
-    Unschedulable {
-        /// The scheduler's words.
-        message: String,
-    },
+    Unschedulable { message: String },
     /// An image cannot be pulled.
-    ImagePull {
-        /// The image.
-        image: String,
-        /// The kubelet's words.
-        message: String,
-    },
+    ImagePull { image: String, message: String },
     /// A container ends again and again, or cannot be created.
     Failing {
-        /// The container.
-        container: String,
         /// The kubelet's words, with the last termination message.
         message: String,
-        /// How it ended last.
-        exit_code: Option<i32>,
     },
 }
 
 /// A member's pod as it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodView {
-    /// Its ordinal.
     pub ordinal: Ordinal,
-    /// Which pod.
     pub reference: PodRef,
     /// UID of its controller.
     pub owner_uid: Option<String>,
-    /// How far it is.
     pub phase: PodPhase,
     /// Its Ready condition.
     pub ready: bool,
@@ -163,10 +151,6 @@ pub struct PodView {
     pub unready_since: Option<Timestamp>,
     /// True once its deletion was accepted.
     pub terminating: bool,
-    /// When it was created.
-    pub created_at: Option<Timestamp>,
-    /// Node it runs on.
-    pub node: Option<String>,
     /// Hash annotation of the template it was made from.
     pub template_hash: Option<String>,
     /// Ticket annotation.
@@ -215,8 +199,6 @@ impl PodView {
             ready: ready.is_some_and(|ready| ready.status == "True"),
             unready_since: unready.and_then(|ready| ready.last_transition_time.as_ref()).map(|time| time.0),
             terminating: pod.metadata.deletion_timestamp.is_some(),
-            created_at: pod.metadata.creation_timestamp.as_ref().map(|t| t.0),
-            node: pod.spec.as_ref().and_then(|s| s.node_name.clone()),
             template_hash: annotation(names::TEMPLATE_HASH_ANNOTATION),
             ticket: annotation(names::TICKET_ANNOTATION).and_then(|text| Ticket::from_json(&text).ok()),
             ticket_given_at: annotation(names::TICKET_GIVEN_ANNOTATION).and_then(|text| text.parse().ok()),
@@ -226,7 +208,7 @@ impl PodView {
             runs_since: runs_since(pod),
             container,
             trouble: if runs { None } else { member_trouble(pod, beside.as_ref()) },
-            beside: beside.filter(|_| runs).map(|(_, message)| message),
+            beside: beside.filter(|_| runs),
         })
     }
 }
@@ -267,8 +249,11 @@ fn runs_since(pod: &Pod) -> Option<Timestamp> {
 }
 
 fn member_status(pod: &Pod) -> Option<&ContainerStatus> {
-    let statuses = pod.status.as_ref()?.container_statuses.as_deref()?;
-    statuses.iter().find(|status| status.name == MEMBER_CONTAINER)
+    status_of(pod, MEMBER_CONTAINER)
+}
+
+fn status_of<'a>(pod: &'a Pod, container: &str) -> Option<&'a ContainerStatus> {
+    pod.status.as_ref()?.container_statuses.iter().flatten().find(|status| status.name == container)
 }
 
 fn member_container(pod: &Pod, phase: PodPhase) -> ContainerState {
@@ -289,21 +274,15 @@ fn member_container(pod: &Pod, phase: PodPhase) -> ContainerState {
 }
 
 /// What keeps the member's own container from running: its own trouble, then that of a container which has to run
-/// before it. How another container ended says nothing about the member, so no exit code is told of it.
-fn member_trouble(pod: &Pod, beside: Option<&(String, String)>) -> Option<PodTrouble> {
+/// before it.
+fn member_trouble(pod: &Pod, beside: Option<&String>) -> Option<PodTrouble> {
     let own = member_status(pod).and_then(container_trouble);
-    let other = || {
-        beside.map(|(container, message)| PodTrouble::Failing {
-            container: container.clone(),
-            message: message.clone(),
-            exit_code: None,
-        })
-    };
+    let other = || beside.map(|message| PodTrouble::Failing { message: message.clone() });
     own.or_else(other).or_else(|| unschedulable(pod))
 }
 
 /// The first other container that is in trouble, and its trouble in one line.
-fn trouble_beside(pod: &Pod) -> Option<(String, String)> {
+fn trouble_beside(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
     let inits = status.init_container_statuses.iter().flatten();
     let others = inits.chain(status.container_statuses.iter().flatten());
@@ -311,9 +290,9 @@ fn trouble_beside(pod: &Pod) -> Option<(String, String)> {
     others.find_map(|status| {
         let said = match container_trouble(status)? {
             PodTrouble::ImagePull { image, message } => format!("image {image} cannot be pulled: {message}"),
-            PodTrouble::Failing { message, .. } | PodTrouble::Unschedulable { message } => message,
+            PodTrouble::Failing { message } | PodTrouble::Unschedulable { message } => message,
         };
-        Some((status.name.clone(), format!("container {}: {said}", status.name)))
+        Some(format!("container {}: {said}", status.name))
     })
 }
 
@@ -356,8 +335,7 @@ fn container_trouble(status: &ContainerStatus) -> Option<PodTrouble> {
                 last.and_then(|t| t.message.as_deref()).filter(|m| !m.trim().is_empty()).map(last_words);
             let code = last.map(|t| format!("exit code {}", t.exit_code));
             let detail = said.or(code).map(|d| format!("{message}: {}", d.trim())).unwrap_or(message);
-            let exit_code = last.map(|t| t.exit_code);
-            Some(PodTrouble::Failing { container: status.name.clone(), message: detail, exit_code })
+            Some(PodTrouble::Failing { message: detail })
         }
         _ => None,
     }
@@ -366,7 +344,6 @@ fn container_trouble(status: &ContainerStatus) -> Option<PodTrouble> {
 /// One volume claim, so exactly that a replacement of the same name is another one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClaimRef {
-    /// Name.
     pub name: String,
     /// UID: precondition of every write and delete.
     pub uid: String,
@@ -395,10 +372,7 @@ pub enum Resize {
     /// The volume has grown, and the kubelet of the pod's node has still to grow its file system.
     FileSystemPending,
     /// It failed. Kubernetes tries again by itself.
-    Failed {
-        /// The storage driver's words.
-        message: String,
-    },
+    Failed { message: String },
 }
 
 /// A member's volume claim as it is.
@@ -406,9 +380,7 @@ pub enum Resize {
 pub struct VolumeView {
     /// The ordinal whose pod mounts it.
     pub ordinal: Ordinal,
-    /// Which claim.
     pub reference: ClaimRef,
-    /// How far it is.
     pub phase: VolumePhase,
     /// True once its deletion was accepted.
     pub terminating: bool,
@@ -416,11 +388,8 @@ pub struct VolumeView {
     pub requested: Option<String>,
     /// Size that it has: what the file system can hold.
     pub capacity: Option<String>,
-    /// Its storage class.
     pub class: Option<String>,
-    /// How growing it goes.
     pub resize: Resize,
-    /// When it was created.
     pub created_at: Option<Timestamp>,
     /// UIDs of its owners: it goes when all of them are gone.
     pub owners: Vec<String>,
@@ -507,19 +476,15 @@ pub enum JobActivity {
 /// A Job as it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JobView {
-    /// Name.
     pub name: String,
-    /// UID.
     pub uid: String,
     /// UID of its controller.
     pub owner_uid: Option<String>,
-    /// How it ended.
     pub outcome: JobOutcome,
     /// Attempts that failed.
     pub failures: i32,
     /// When it began.
     pub started_at: Option<Timestamp>,
-    /// When it ended.
     pub ended_at: Option<Timestamp>,
     /// Reason and message of its Failed condition.
     pub failure: Option<String>,
@@ -584,6 +549,26 @@ impl JobView {
             terminating: job.metadata.deletion_timestamp.is_some(),
         }
     }
+
+    /// True for a Job of a former spec that is not at work, where another one is `wanted` now: the correction of what keeps it from
+    /// starting must reach it. One that is at work goes on.
+    pub fn is_outdated(&self, wanted: &Job) -> bool {
+        let hash =
+            wanted.metadata.annotations.as_ref().and_then(|all| all.get(names::TEMPLATE_HASH_ANNOTATION));
+        self.activity == JobActivity::Idle && hash != self.template_hash.as_ref()
+    }
+
+    /// Why its pod cannot be created, once that has lasted.
+    pub fn refused(&self, now: Timestamp) -> Option<&str> {
+        let refusal = self.refusal.as_ref().filter(|refusal| self.lacks_pod && refusal.lasts(now))?;
+        Some(&refusal.message)
+    }
+
+    /// Why it failed, in its own words or in those of Kubernetes.
+    pub fn error(&self) -> String {
+        let said = self.said.as_ref().or(self.failure.as_ref());
+        said.map_or("it gave no reason", String::as_str).to_owned()
+    }
 }
 
 fn has_ended(pod: &Pod) -> bool {
@@ -602,7 +587,7 @@ impl OurContainer {
     fn of(pods: &[&Pod]) -> Self {
         let mut found = Self { succeeded: false, activity: JobActivity::Idle, ended_at: None, said: None };
         let mut words = None;
-        for (pod, container) in pods.iter().filter_map(|pod| Some((*pod, our_status(pod)?))) {
+        for (pod, container) in pods.iter().filter_map(|pod| Some((*pod, status_of(pod, JOB_CONTAINER)?))) {
             let state = container.state.as_ref();
             // A pod that ended, or is being ended, has no process of ours that matters, whatever its node last said.
             let over = has_ended(pod);
@@ -631,11 +616,6 @@ fn others_run(pod: &Pod) -> bool {
     let statuses = pod.status.as_ref().and_then(|s| s.container_statuses.as_deref()).unwrap_or_default();
     let mut others = statuses.iter().filter(|status| status.name != JOB_CONTAINER);
     others.any(|status| status.state.as_ref().is_some_and(|state| state.running.is_some()))
-}
-
-fn our_status(pod: &Pod) -> Option<&ContainerStatus> {
-    let statuses = pod.status.as_ref()?.container_statuses.as_ref()?;
-    statuses.iter().find(|status| status.name == JOB_CONTAINER)
 }
 
 /// What our container left behind: the result or the error.
@@ -692,12 +672,12 @@ mod tests {
             "containerStatuses": [own(&serde_json::json!({"waiting": {"reason": "PodInitializing"}}), false)],
         }));
         assert_eq!(before.container, ContainerState::Stopped);
-        // That another container ended well says nothing about the member.
-        assert!(matches!(before.trouble, Some(PodTrouble::Failing { exit_code: None, .. })), "{before:?}");
+        let message = "container proxy: back-off: bye".to_owned();
+        assert_eq!(before.trouble, Some(PodTrouble::Failing { message }));
         let itself =
             pod(&serde_json::json!({"phase": "Running", "containerStatuses": [own(&looping, false)]}));
         assert_eq!(itself.container, ContainerState::Stopped);
-        assert!(matches!(itself.trouble, Some(PodTrouble::Failing { exit_code: Some(0), .. })), "{itself:?}");
+        assert_eq!(itself.trouble, Some(PodTrouble::Failing { message: "back-off: bye".to_owned() }));
         let silent = pod(&serde_json::json!({"phase": "Running"}));
         assert_eq!(silent.container, ContainerState::Unknown);
     }

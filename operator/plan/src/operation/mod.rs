@@ -38,7 +38,6 @@ use crate::waiting::Waiting;
 /// All facts about one operation at one moment.
 #[derive(Clone, Debug)]
 pub struct ObservedOperation<'a> {
-    /// The object.
     pub operation: EtcdOperation,
     /// The cluster it names and the plan for it, if the cluster exists.
     pub cluster: Option<(&'a Observed, &'a Plan)>,
@@ -46,7 +45,6 @@ pub struct ObservedOperation<'a> {
     pub ahead: Vec<String>,
     /// Hashes of the members' keys, all at one revision, where a member has to be chosen by its data.
     pub hashes: BTreeMap<Ordinal, KeyHash>,
-    /// The moment.
     pub now: Timestamp,
 }
 
@@ -54,24 +52,13 @@ pub struct ObservedOperation<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperationAction {
     /// Call Defragment on this member; then it belongs in `status.membersDone`.
-    Defragment {
-        /// The member.
-        member: MemberRef,
-    },
+    Defragment { member: MemberRef },
     /// Forget the history of all keys before this revision; then it is `status.compactedTo`.
-    Compact {
-        /// The oldest revision that can still be read.
-        revision: i64,
-    },
+    Compact { revision: i64 },
     /// Change the cluster as its own plan does; then the operation has begun, and `status.startedAt` says since when.
     Change(Box<Action>),
     /// Set an annotation of the `EtcdCluster`, by which its own plan does the work; then the operation has begun as well.
-    Annotate {
-        /// The annotation.
-        key: &'static str,
-        /// The value.
-        value: String,
-    },
+    Annotate { key: &'static str, value: String },
 }
 
 /// Everything to do about one operation now.

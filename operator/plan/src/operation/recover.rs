@@ -110,8 +110,7 @@ fn not_now(facts: &Facts<'_>) -> Option<Verdict> {
 fn readable<'a>(facts: &Facts<'a>) -> Vec<Readable<'a>> {
     let Some(record) = facts.observed.identity.record() else { return Vec::new() };
     let cluster = record.grant.as_ref().filter(|_| record.formed_at.is_some()).map(|grant| grant.cluster_id);
-    let serving = facts.observed.answers.keys().filter_map(|o| Some((*o, facts.serving(*o)?)));
-    serving.filter(|(_, member)| Some(member.cluster_id) == cluster).collect()
+    facts.all_serving().filter(|(_, member)| Some(member.cluster_id) == cluster).collect()
 }
 
 /// The member that was named, or the one with the newest log. A member may have what was acknowledged and not know that it was

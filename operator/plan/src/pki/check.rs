@@ -64,7 +64,6 @@ pub enum SecretProblem {
     /// A key does not parse.
     #[error("key {key} is not {expected}")]
     Malformed {
-        /// The key.
         key: &'static str,
         /// What it should be.
         expected: &'static str,

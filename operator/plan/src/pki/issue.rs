@@ -18,28 +18,13 @@ use super::{CA_CRT, IssueRequest, Role, TLS_CRT, TLS_KEY};
 pub enum IssueError {
     /// A leaf needs the authority's Secret.
     #[error("cannot issue {secret}: the Secret with the cluster's authority was not given")]
-    NoAuthority {
-        /// Secret to be issued.
-        secret: String,
-    },
+    NoAuthority { secret: String },
     /// The authority's Secret does not read.
     #[error("cannot issue {secret}: key {key} of the authority's Secret does not read: {error}")]
-    Authority {
-        /// Secret to be issued.
-        secret: String,
-        /// Key of the authority's Secret.
-        key: &'static str,
-        /// What is wrong.
-        error: String,
-    },
+    Authority { secret: String, key: &'static str, error: String },
     /// The request cannot be turned into a certificate.
     #[error("cannot issue {secret}: {error}")]
-    Request {
-        /// Secret to be issued.
-        secret: String,
-        /// What is wrong.
-        error: String,
-    },
+    Request { secret: String, error: String },
 }
 
 /// Issues a certificate for `key` and returns the Secret to apply. `authority` is the Secret of the role's authority. Neither is

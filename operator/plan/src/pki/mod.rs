@@ -17,7 +17,7 @@ pub use source::{Source, roles, secrets, source};
 pub(crate) use source::{common_name, purpose};
 pub use trust::fingerprint;
 pub use wants::{CertificateTrouble, CertificatesPlan, issued_since, plan_certificates};
-pub(crate) use wants::{is_outdated, renew_at, spread, valid_for};
+pub(crate) use wants::{aged, spread, valid_for};
 
 use crds::Reason;
 use crds::names::ClusterNames;
@@ -89,11 +89,8 @@ pub struct IssueRequest {
     pub role: Role,
     /// Name, namespace, labels and owner of the Secret.
     pub metadata: ObjectMeta,
-    /// Subject common name.
     pub common_name: String,
-    /// DNS names.
     pub dns_names: Vec<String>,
-    /// IP addresses.
     pub ip_addresses: Vec<std::net::IpAddr>,
     /// Begin of validity; a little in the past, for clocks that lag.
     pub not_before: Timestamp,

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Secret;
 use super::check::{Chain, Purpose, SecretProblem, check};
 use super::source::{Source, demand, source};
 use super::trust::{Der, union};
-use super::wants::{ASKED_FOR, CertificateTrouble, Domain, is_outdated, renew_at};
+use super::wants::{CertificateTrouble, Domain, aged};
 use super::{ReadyCertificate, Role};
 use crate::adoption::company;
 use crate::limits;
@@ -138,7 +138,7 @@ fn signed<'a>(
         Some(Err(problem)) => return Err(Lack::Authority { why: problem.to_string() }),
         None => return Err(Lack::Authority { why: "it does not exist".to_owned() }),
     };
-    let due = replaced_for(cluster, &chain, now);
+    let due = aged(&chain, cluster.authorities_since, now);
     let waits = due.as_ref().and_then(|_| replacement_waits(cluster, &chain, now));
     if let (Some(why), None) = (due, waits) {
         return Err(Lack::Authority { why });
@@ -158,15 +158,6 @@ fn signed<'a>(
         warning: warning.clone(),
     };
     Ok(domain.leaves.iter().map(offer).collect())
-}
-
-/// Why an authority that serves is to be replaced, if it is.
-fn replaced_for(cluster: &ValidatedCluster, chain: &Chain, now: Timestamp) -> Option<String> {
-    let due = renew_at(chain);
-    if is_outdated(chain, cluster.authorities_since, now) {
-        return Some(ASKED_FOR.to_owned());
-    }
-    (now >= due).then(|| format!("it is due for renewal since {due}"))
 }
 
 /// Until when an authority that is to be replaced stays. Clients that do not re-read their Secret lose their access by it, so it

@@ -17,16 +17,12 @@ pub enum Source {
     Operator,
     /// The user, in a Secret that is only ever read.
     User {
-        /// The Secret.
         secret: String,
         /// The field that names it.
         field: &'static str,
     },
     /// cert-manager. Its Certificate and the Secret have the same name.
-    CertManager {
-        /// The Secret.
-        secret: String,
-    },
+    CertManager { secret: String },
 }
 
 impl Source {
@@ -73,11 +69,11 @@ pub fn roles(tls: Option<&ClusterTls>, names: &ClusterNames) -> Vec<Role> {
 }
 
 /// Names of all Secrets that hold certificates of a cluster: the operator's own, and those from which it takes them.
-pub fn secrets(cluster: &EtcdCluster, names: &ClusterNames) -> Vec<String> {
-    let tls = cluster.spec.tls.as_ref();
-    let roles = roles(tls, names);
-    let taken = roles.iter().filter_map(|role| source(tls, names, *role).secret().map(str::to_owned));
-    taken.chain(roles.iter().map(|role| role.secret(names))).collect()
+pub fn secrets(cluster: &EtcdCluster) -> Vec<String> {
+    let (tls, names) = (cluster.spec.tls.as_ref(), cluster.names());
+    let roles = roles(tls, &names);
+    let taken = roles.iter().filter_map(|role| source(tls, &names, *role).secret().map(str::to_owned));
+    taken.chain(roles.iter().map(|role| role.secret(&names))).collect()
 }
 
 /// What a certificate that the operator signs or asks for is good for.

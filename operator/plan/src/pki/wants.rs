@@ -31,8 +31,8 @@ use super::trust::{Der, difference, fingerprint, to_pem, union};
 use super::{IssueRequest, ReadyCertificate, Role, Source};
 use crate::facts::Facts;
 use crate::limits;
-use crate::observed::{ContainerState, Observed, PodView};
-use crate::resources::{Component, may_apply, metadata};
+use crate::observed::{ContainerState, Observed, PodView, owner_uid};
+use crate::resources::{Component, metadata};
 use crate::user::is_left_behind;
 use crate::validate::ValidatedCluster;
 
@@ -100,7 +100,7 @@ fn taken(cluster: &ValidatedCluster, secrets: &BTreeMap<String, Secret>) -> Opti
     for role in roles(cluster.spec.tls.as_ref(), &cluster.names) {
         let name = role.secret(&cluster.names);
         if let Some(secret) = secrets.get(&name)
-            && may_apply(&secret.metadata, &cluster.uid).is_err()
+            && owner_uid(&secret.metadata) != Some(cluster.uid.as_str())
         {
             return Some(CertificateTrouble {
                 reason: Reason::ObjectNotOwned,
@@ -263,14 +263,8 @@ fn renamed(cluster: &ValidatedCluster, role: Role, secret: &Secret) -> Option<St
 
 /// Why a certificate that the operator signed is to be signed anew, if it is.
 fn outdated(cluster: &ValidatedCluster, chain: &Chain, wanted: &Purpose, now: Timestamp) -> Option<String> {
-    let due = renew_at(chain);
-    if let Some(name) = wanted.needless(&chain.names) {
-        return Some(format!("{name} is not asked for any more"));
-    }
-    if now >= due {
-        return Some(format!("it is due for renewal since {due}"));
-    }
-    is_outdated(chain, cluster.certificates_since, now).then(|| ASKED_FOR.to_owned())
+    let needless = wanted.needless(&chain.names).map(|name| format!("{name} is not asked for any more"));
+    needless.or_else(|| aged(chain, cluster.certificates_since, now))
 }
 
 /// What is to be done about one Secret.
@@ -419,18 +413,18 @@ fn issued_at(chain: &Chain) -> Timestamp {
     chain.not_before.checked_add(backdated).unwrap_or(chain.not_before)
 }
 
-pub(super) const ASKED_FOR: &str = "a person asked for another one";
-
-/// True if an annotation of the cluster asks for a newer certificate. A moment in the future asks for nothing, since no
+/// Why a certificate that serves is too old by now, if it is: it has had two thirds of its life, which leaves a third to repair
+/// whatever prevents renewal, or an annotation asks for one that is made `since`. A moment in the future asks for nothing: no
 /// certificate could be new enough.
-pub(crate) fn is_outdated(chain: &Chain, since: Option<Timestamp>, now: Timestamp) -> bool {
-    since.is_some_and(|since| issued_at(chain) < since && since <= now)
-}
-
-/// Two thirds of the lifetime: a third is left to repair whatever prevents renewal.
-pub(crate) fn renew_at(chain: &Chain) -> Timestamp {
+pub(crate) fn aged(chain: &Chain, since: Option<Timestamp>, now: Timestamp) -> Option<String> {
     let lifetime = chain.not_after.as_second() - chain.not_before.as_second();
-    Timestamp::from_second(chain.not_before.as_second() + lifetime / 3 * 2).unwrap_or(chain.not_after)
+    let due = Timestamp::from_second(chain.not_before.as_second() + lifetime / 3 * 2);
+    let due = due.unwrap_or(chain.not_after);
+    if now >= due {
+        return Some(format!("it is due for renewal since {due}"));
+    }
+    let is_asked_for = since.is_some_and(|since| issued_at(chain) < since && since <= now);
+    is_asked_for.then(|| "a person asked for another one".to_owned())
 }
 
 /// How many of the certificates that the operator signs were signed since a moment, and how many there are.

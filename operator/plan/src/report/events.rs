@@ -7,6 +7,17 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::{Note, NoteKind, Related};
 
+/// What is told of another leader, also by the action that moved leadership: the same words about an object are one event.
+pub(crate) fn leads(new: &str, old: &str) -> Note {
+    Note {
+        kind: NoteKind::Normal,
+        reason: Reason::LeaderChanged,
+        action: "Elect",
+        message: format!("{new} leads instead of {old}"),
+        related: Related::pod(new),
+    }
+}
+
 /// The changes that a user wants to hear of. A first status is not a change.
 pub(super) fn transitions(before: &EtcdClusterStatus, after: &EtcdClusterStatus) -> Vec<Note> {
     if before.conditions.is_empty() {
@@ -17,20 +28,17 @@ pub(super) fn transitions(before: &EtcdClusterStatus, after: &EtcdClusterStatus)
         let (was, is) = (find(&before.conditions, type_), find(&after.conditions, type_));
         if let (Some(was), Some(is)) = (was, is)
             && was.status != is.status
+            && let Some(note) = flipped(type_, was, is)
         {
-            notes.extend(flipped(type_, was, is));
+            // Lost quorum shows in two conditions. The later one names the members.
+            notes.retain(|other: &Note| other.kind == NoteKind::Normal || other.reason != note.reason);
+            notes.push(note);
         }
     }
     if let (Some(old), Some(new)) = (&before.leader, &after.leader)
         && old != new
     {
-        notes.push(Note {
-            kind: NoteKind::Normal,
-            reason: Reason::LeaderChanged,
-            action: "Elect",
-            message: format!("{new} leads instead of {old}"),
-            related: Related::pod(new),
-        });
+        notes.push(leads(new, old));
     }
     notes
 }
@@ -57,4 +65,29 @@ fn flipped(type_: ConditionType, was: &Condition, is: &Condition) -> Option<Note
         _ => return None,
     };
     Some(Note { kind, reason, action, message: is.message.clone(), related: None })
+}
+
+#[cfg(test)]
+mod tests {
+    use crds::conditions::{ConditionStatus, NewCondition, set_condition};
+    use jiff::Timestamp;
+
+    use super::*;
+
+    #[test]
+    fn lost_quorum_is_told_once() {
+        let told = |available, degraded, reason: Reason| {
+            let mut status = EtcdClusterStatus::default();
+            for (type_, is) in [(ConditionType::Available, available), (ConditionType::Degraded, degraded)] {
+                let message = type_.as_str().to_owned();
+                let condition = NewCondition { type_, status: is, reason, message };
+                set_condition(&mut status.conditions, condition, None, Timestamp::UNIX_EPOCH);
+            }
+            status
+        };
+        let before = told(ConditionStatus::True, ConditionStatus::False, Reason::Healthy);
+        let after = told(ConditionStatus::False, ConditionStatus::True, Reason::QuorumLost);
+        let notes = transitions(&before, &after);
+        assert_eq!(notes.iter().map(|note| note.message.as_str()).collect::<Vec<_>>(), ["Degraded"]);
+    }
 }

@@ -13,6 +13,7 @@ mod update;
 use crds::Reason;
 use crds::cluster::EtcdClusterStatus;
 
+pub(crate) use events::leads;
 pub(crate) use status::{Told, cluster};
 pub use unseen::unseen;
 
@@ -30,9 +31,7 @@ pub enum NoteKind {
 pub struct Related {
     /// `apiVersion` of its kind.
     pub api_version: &'static str,
-    /// Its kind.
     pub kind: &'static str,
-    /// Its name.
     pub name: String,
 }
 
@@ -61,7 +60,6 @@ impl Related {
 /// An event to emit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// Normal or Warning.
     pub kind: NoteKind,
     /// Reason of the closed set.
     pub reason: Reason,

@@ -3,12 +3,12 @@
 use crds::names::{self, ClusterNames};
 use crds::{EtcdBackup, PodTemplatePatch};
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::job::{self, SCRATCH_DIR, Tries, Work};
 use super::statefulset::{Access, mount, secret_volume};
 use super::store::{StoreAccess, store_access};
-use super::{Component, NotAPod, labels};
+use super::{Component, NotAPod, controller, labels};
 use crate::observed::Settings;
 
 const TLS_DIR: &str = "/etc/kvnode/tls/operator";
@@ -24,7 +24,6 @@ const DELETE_TIMEOUT_SECONDS: i64 = 600;
 pub struct JobContext {
     /// Names of the cluster's objects.
     pub names: ClusterNames,
-    /// How the operator was installed.
     pub settings: Settings,
     /// Full path of the stored object.
     pub key: String,
@@ -102,19 +101,12 @@ fn job_of(
 ) -> Result<Job, NotAPod> {
     let mut job_labels = labels(context.names.cluster(), Component::Backup);
     job_labels.insert(names::BACKUP_LABEL.to_owned(), backup_name(backup));
-    let owner = OwnerReference {
-        api_version: format!("{}/{}", crds::GROUP, crds::VERSION),
-        kind: "EtcdBackup".to_owned(),
-        name: backup_name(backup),
-        uid: backup.metadata.uid.clone().unwrap_or_default(),
-        controller: Some(true),
-        block_owner_deletion: Some(true),
-    };
+    let uid = backup.metadata.uid.as_deref().unwrap_or_default();
     let metadata = ObjectMeta {
         name: Some(name),
         namespace: Some(context.names.namespace().to_owned()),
         labels: Some(job_labels),
-        owner_references: Some(vec![owner]),
+        owner_references: Some(vec![controller("EtcdBackup", &backup_name(backup), uid)]),
         ..ObjectMeta::default()
     };
     let service_account_name = backup.spec.service_account_name.clone();

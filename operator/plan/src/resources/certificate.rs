@@ -1,12 +1,10 @@
 //! What cert-manager is asked for: the certificates that the cluster's own authority signs otherwise.
 
-use std::collections::BTreeMap;
-
 use crds::cert_manager::{Certificate, CertificateSpec, PrivateKey, SecretTemplate};
 use crds::cluster::IssuerRef;
 use crds::names::CLUSTER_LABEL;
 
-use super::{Component, metadata};
+use super::{Component, metadata, texts};
 use crate::limits;
 use crate::pki::{Role, Source, Usage, common_name, purpose, source};
 use crate::validate::ValidatedCluster;
@@ -30,7 +28,7 @@ fn certificate(cluster: &ValidatedCluster, role: Role, issuer: &IssuerRef, name:
     };
     let usages = ["digital signature"].into_iter().chain(purpose.usages.iter().map(usage));
     // By this label the operator hears of the Secret.
-    let labels = BTreeMap::from([(CLUSTER_LABEL.to_owned(), cluster.names.cluster().to_owned())]);
+    let labels = texts([(CLUSTER_LABEL, cluster.names.cluster())]);
     Certificate {
         metadata: metadata(cluster, name.clone(), Component::Certificates),
         spec: CertificateSpec {

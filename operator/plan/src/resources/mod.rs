@@ -20,7 +20,7 @@ use crds::store::NameRef;
 use k8s_openapi::api::core::v1::{
     Capabilities, LocalObjectReference, PodSecurityContext, SeccompProfile, SecurityContext,
 };
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference};
 
 pub use backup_job::{BackedUpCluster, JobContext, backup_job, delete_job};
 pub use certificate::requested_certificates;
@@ -36,10 +36,9 @@ pub use statefulset::{
 };
 pub(crate) use store::token_trouble;
 pub use store::{StoreSecret, object_key, store_secrets};
-pub use template::{MemberTemplate, Update, is_update_due, member_template};
-pub(crate) use template::{digest, remembered_image};
+pub(crate) use template::remembered_image;
+pub use template::{MemberTemplate, Update, digest, is_update_due, member_template};
 
-use crate::observed::owner_uid;
 use crate::validate::ValidatedCluster;
 
 /// User and group that every container runs as.
@@ -72,32 +71,6 @@ impl Component {
     }
 }
 
-/// An object of the name is not ours to write.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "{name} exists and is not controlled by this cluster; rename or delete it, or use another cluster name"
-)]
-pub struct NotOwned {
-    /// Name of the object.
-    pub name: String,
-}
-
-/// Whether an existing object may be written: only if its controller is the cluster of this UID.
-///
-/// # Errors
-/// If it has another owner or none.
-pub fn may_apply(existing: &ObjectMeta, cluster_uid: &str) -> Result<(), NotOwned> {
-    may_apply_uid(owner_uid(existing), existing.name.as_deref().unwrap_or_default(), cluster_uid)
-}
-
-/// The same for an object of which only the controller's UID and the name were kept.
-///
-/// # Errors
-/// If it has another owner or none.
-pub fn may_apply_uid(owner: Option<&str>, name: &str, cluster_uid: &str) -> Result<(), NotOwned> {
-    if owner == Some(cluster_uid) { Ok(()) } else { Err(NotOwned { name: name.to_owned() }) }
-}
-
 /// Labels on every object of a cluster that has an owner, and on pods.
 pub fn labels(cluster: &str, component: Component) -> BTreeMap<String, String> {
     let mut labels = labels_without_owner(cluster, component);
@@ -108,28 +81,30 @@ pub fn labels(cluster: &str, component: Component) -> BTreeMap<String, String> {
 /// Labels on an object that has no owner. GitOps tools that track by `app.kubernetes.io/instance` take what carries
 /// it and has no owner for a leftover of the application of that name, and delete it.
 pub fn labels_without_owner(cluster: &str, component: Component) -> BTreeMap<String, String> {
-    [
+    texts([
         ("app.kubernetes.io/name", APP_NAME),
         ("app.kubernetes.io/component", component.as_str()),
         ("app.kubernetes.io/part-of", APP_NAME),
         ("app.kubernetes.io/managed-by", FIELD_MANAGER),
         (CLUSTER_LABEL, cluster),
-    ]
-    .into_iter()
-    .map(|(key, value)| (key.to_owned(), value.to_owned()))
-    .collect()
+    ])
 }
 
 /// The labels that select a cluster's members and nothing else.
 pub fn member_selector(names: &ClusterNames) -> BTreeMap<String, String> {
-    [
+    texts([
         ("app.kubernetes.io/name", APP_NAME),
         ("app.kubernetes.io/component", Component::Member.as_str()),
         (CLUSTER_LABEL, names.cluster()),
-    ]
-    .into_iter()
-    .map(|(key, value)| (key.to_owned(), value.to_owned()))
-    .collect()
+    ])
+}
+
+fn texts<const N: usize>(pairs: [(&str, &str); N]) -> BTreeMap<String, String> {
+    pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
+}
+
+fn selector(labels: BTreeMap<String, String>) -> LabelSelector {
+    LabelSelector { match_labels: Some(labels), match_expressions: None }
 }
 
 /// The member selector as text, for `status.selector`.
@@ -140,11 +115,16 @@ pub fn member_selector_text(names: &ClusterNames) -> String {
 
 /// The controlling owner of every object of a cluster, volumes and the identity record aside.
 pub fn owner_reference(cluster: &ValidatedCluster) -> OwnerReference {
+    controller("EtcdCluster", cluster.names.cluster(), &cluster.uid)
+}
+
+/// An object of our kinds as the controlling owner of another one.
+pub(crate) fn controller(kind: &str, name: &str, uid: &str) -> OwnerReference {
     OwnerReference {
         api_version: format!("{}/{}", crds::GROUP, crds::VERSION),
-        kind: "EtcdCluster".to_owned(),
-        name: cluster.names.cluster().to_owned(),
-        uid: cluster.uid.clone(),
+        kind: kind.to_owned(),
+        name: name.to_owned(),
+        uid: uid.to_owned(),
         controller: Some(true),
         block_owner_deletion: Some(true),
     }

@@ -10,7 +10,7 @@ use k8s_openapi::api::networking::v1::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use super::{Component, member_selector, metadata};
+use super::{Component, member_selector, metadata, selector, texts};
 use crate::validate::ValidatedCluster;
 
 /// Label that Kubernetes puts on each namespace.
@@ -24,7 +24,7 @@ pub fn network_policy(cluster: &ValidatedCluster, company: Option<&JoinSource>) 
         return None;
     }
     let members = in_namespace(member_selector(&cluster.names));
-    let jobs = in_namespace(BTreeMap::from([(CLUSTER_LABEL.to_owned(), cluster.names.cluster().to_owned())]));
+    let jobs = in_namespace(texts([(CLUSTER_LABEL, cluster.names.cluster())]));
     // A list that is not set means all peers; one that is set is added to those the cluster cannot do without.
     let clients = wished.clients_from.map(|mut from| {
         from.extend([jobs, operator(cluster)]);
@@ -61,7 +61,7 @@ fn rule(port: u16, from: Option<Vec<NetworkPolicyPeer>>) -> NetworkPolicyIngress
 
 fn operator(cluster: &ValidatedCluster) -> NetworkPolicyPeer {
     let peer = &cluster.operator_peer;
-    let namespace = BTreeMap::from([(NAMESPACE_NAME_LABEL.to_owned(), peer.namespace.clone())]);
+    let namespace = texts([(NAMESPACE_NAME_LABEL, peer.namespace.as_str())]);
     NetworkPolicyPeer {
         namespace_selector: Some(selector(namespace)),
         pod_selector: (!peer.labels.is_empty()).then(|| selector(peer.labels.clone())),
@@ -75,8 +75,4 @@ fn in_namespace(labels: BTreeMap<String, String>) -> NetworkPolicyPeer {
 
 fn every_pod() -> NetworkPolicyPeer {
     NetworkPolicyPeer { namespace_selector: Some(LabelSelector::default()), ..NetworkPolicyPeer::default() }
-}
-
-fn selector(labels: BTreeMap<String, String>) -> LabelSelector {
-    LabelSelector { match_labels: Some(labels), match_expressions: None }
 }

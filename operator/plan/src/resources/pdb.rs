@@ -1,10 +1,9 @@
 //! The disruption budget: evictions may never take quorum away.
 
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use super::{Component, member_selector, metadata};
+use super::{Component, member_selector, metadata, selector};
 use crate::observed::quorum;
 use crate::validate::ValidatedCluster;
 
@@ -24,10 +23,7 @@ pub fn pod_disruption_budget(cluster: &ValidatedCluster, voters: usize) -> Optio
         metadata: metadata(cluster, cluster.names.pod_disruption_budget(), Component::Member),
         spec: Some(PodDisruptionBudgetSpec {
             min_available: Some(IntOrString::Int(min_available)),
-            selector: Some(LabelSelector {
-                match_labels: Some(member_selector(&cluster.names)),
-                match_expressions: None,
-            }),
+            selector: Some(selector(member_selector(&cluster.names))),
             // A pod that is not ready serves no client: it must not block a drain.
             unhealthy_pod_eviction_policy: Some("AlwaysAllow".to_owned()),
             ..PodDisruptionBudgetSpec::default()

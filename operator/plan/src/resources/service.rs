@@ -1,7 +1,5 @@
 //! The Services: one that names the members, one that clients use, and one by which metrics are found.
 
-use std::collections::BTreeMap;
-
 use crds::cluster::ExtraMetadata;
 use crds::names::{CLIENT_PORT, METRICS_PORT, PEER_PORT};
 use crds::service::{ExternalTrafficPolicy, IpFamily, ServiceType};
@@ -9,7 +7,7 @@ use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::overlay::decorate;
-use super::{Component, member_selector, metadata};
+use super::{Component, member_selector, metadata, texts};
 use crate::validate::ValidatedCluster;
 
 /// What the ports speak, for meshes. `https` would be as true of the first two, and have load balancers of Azure ask them for
@@ -57,12 +55,10 @@ pub fn client_service(cluster: &ValidatedCluster) -> Service {
 
 /// Headless Service that Prometheus finds by its annotations, or by its labels. A member that is not ready is measured, too.
 pub fn metrics_service(cluster: &ValidatedCluster) -> Service {
-    let annotations =
-        [("prometheus.io/scrape", "true".to_owned()), ("prometheus.io/port", METRICS_PORT.to_string())];
-    let annotations: BTreeMap<_, _> =
-        annotations.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
     let mut metadata = metadata(cluster, cluster.names.metrics_service(), Component::Metrics);
-    metadata.annotations = Some(annotations);
+    let number = METRICS_PORT.to_string();
+    metadata.annotations =
+        Some(texts([("prometheus.io/scrape", "true"), ("prometheus.io/port", number.as_str())]));
     Service {
         metadata,
         spec: Some(ServiceSpec {

@@ -18,7 +18,7 @@ use k8s_openapi::api::core::v1::{
     TopologySpreadConstraint, Volume, VolumeMount, VolumeResourceRequirements, WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kvnode_contract::MEMBERS_FILE;
 
@@ -26,14 +26,11 @@ use super::overlay::decorate;
 use super::template::MemberTemplate;
 use super::{
     Component, container_security, labels, labels_without_owner, member_selector, metadata, overlay,
-    pod_security, pull_secrets,
+    pod_security, pull_secrets, selector, texts,
 };
 use crate::limits;
 use crate::observed::StatefulSetView;
 use crate::validate::ValidatedCluster;
-
-/// The most members that a cluster may have: those that a spec may ask for, and a learner on which an image is tried.
-const MEMBERS_MAX: u32 = 8;
 
 /// Members compare their data when they start, and after each compaction.
 const CORRUPTION_CHECKS: &str = "InitialCorruptCheck=true,CompactHashCheck=true";
@@ -68,7 +65,7 @@ pub const SERVER_TLS_FOLDER: &str = "/etc/kvnode/tls/server";
 /// The StatefulSet.
 pub fn stateful_set(cluster: &ValidatedCluster, input: &StatefulSetInput<'_>) -> StatefulSet {
     let MemberTemplate { template, remember, update: _ } = input.members;
-    let remember = remember.clone().map(|text| BTreeMap::from([(TEMPLATE_ANNOTATION.to_owned(), text)]));
+    let remember = remember.as_deref().map(|text| texts([(TEMPLATE_ANNOTATION, text)]));
     // Not part of the template's hash: a pod need not be made anew for it.
     let mut template = template.clone();
     let annotations = template.metadata.get_or_insert_default().annotations.get_or_insert_default();
@@ -94,10 +91,7 @@ pub fn stateful_set(cluster: &ValidatedCluster, input: &StatefulSetInput<'_>) ->
                 when_deleted: Some("Retain".to_owned()),
                 when_scaled: Some("Retain".to_owned()),
             }),
-            selector: LabelSelector {
-                match_labels: Some(member_selector(&cluster.names)),
-                match_expressions: None,
-            },
+            selector: selector(member_selector(&cluster.names)),
             template,
             volume_claim_templates: Some(vec![claim_template(cluster, input.existing)]),
             ..StatefulSetSpec::default()
@@ -266,10 +260,7 @@ fn pod_spec(cluster: &ValidatedCluster) -> PodSpec {
 /// Members avoid each other's nodes where they can: a soft rule, so that a small cluster still starts.
 fn apart(cluster: &ValidatedCluster) -> Affinity {
     let term = PodAffinityTerm {
-        label_selector: Some(LabelSelector {
-            match_labels: Some(member_selector(&cluster.names)),
-            match_expressions: None,
-        }),
+        label_selector: Some(selector(member_selector(&cluster.names))),
         topology_key: "kubernetes.io/hostname".to_owned(),
         ..PodAffinityTerm::default()
     };
@@ -290,10 +281,7 @@ fn over_zones(cluster: &ValidatedCluster) -> TopologySpreadConstraint {
         max_skew: 1,
         topology_key: "topology.kubernetes.io/zone".to_owned(),
         when_unsatisfiable: "ScheduleAnyway".to_owned(),
-        label_selector: Some(LabelSelector {
-            match_labels: Some(member_selector(&cluster.names)),
-            match_expressions: None,
-        }),
+        label_selector: Some(selector(member_selector(&cluster.names))),
         ..TopologySpreadConstraint::default()
     }
 }
@@ -368,7 +356,7 @@ fn siblings(cluster: &ValidatedCluster) -> String {
     let url = |ordinal| {
         format!("http://{}.{service}.{namespace}.svc.{domain}:{METRICS_PORT}", cluster.names.pod(ordinal))
     };
-    (0..MEMBERS_MAX).map(url).collect::<Vec<_>>().join(",")
+    (0..limits::MEMBERS_MAX).map(url).collect::<Vec<_>>().join(",")
 }
 
 /// One of these names is in the certificate of every peer: an authority alone does not say who is one, since the user's may sign
@@ -381,11 +369,15 @@ fn peer_hosts(cluster: &ValidatedCluster) -> String {
 }
 
 fn options(cluster: &ValidatedCluster) -> Vec<String> {
-    use crds::cluster::AutoCompactionMode;
+    use crds::cluster::{AutoCompactionMode, MetricsLevel};
     let Some(options) = &cluster.spec.options else { return Vec::new() };
     let mode = options.auto_compaction_mode.map(|mode| match mode {
         AutoCompactionMode::Periodic => "periodic",
         AutoCompactionMode::Revision => "revision",
+    });
+    let metrics = options.metrics.map(|level| match level {
+        MetricsLevel::Basic => "basic",
+        MetricsLevel::Extensive => "extensive",
     });
     [
         options.quota_backend_bytes.map(|n| format!("--quota-backend-bytes={n}")),
@@ -395,6 +387,7 @@ fn options(cluster: &ValidatedCluster) -> Vec<String> {
         options.max_txn_ops.map(|n| format!("--max-txn-ops={n}")),
         options.heartbeat_interval_milliseconds.map(|n| format!("--heartbeat-interval={n}")),
         options.election_timeout_milliseconds.map(|n| format!("--election-timeout={n}")),
+        metrics.map(|level| format!("--metrics={level}")),
     ]
     .into_iter()
     .flatten()

@@ -15,7 +15,6 @@ const LOCAL_ROOT: &str = "/backups";
 /// A Secret a store names, and the keys it must hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreSecret {
-    /// Its name.
     pub name: String,
     /// Keys that must be there and not empty.
     pub keys: Vec<&'static str>,

@@ -215,8 +215,8 @@ fn image(template: &PodTemplateSpec) -> String {
     ours.and_then(|container| container.image.clone()).unwrap_or_default()
 }
 
-/// Eight bytes of a digest, in hexadecimal.
-pub(crate) fn digest(value: &impl Serialize) -> String {
+/// Eight bytes of a value's digest, in hexadecimal. Equal values of one type give the same.
+pub fn digest(value: &impl Serialize) -> String {
     // Every value here has a JSON form.
     let text = serde_json::to_vec(value).unwrap_or_default();
     Sha256::digest(text).iter().take(8).map(|byte| format!("{byte:02x}")).collect()

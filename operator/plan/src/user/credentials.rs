@@ -16,17 +16,15 @@ use super::layout::{self, Credentials, Login, secret_names};
 use super::rights::{Rights, is_ours, user_names};
 use super::{ObservedUser, Outcome, UserAction, name};
 use crate::limits;
+use crate::observed::owner_uid;
 use crate::pki::{
-    CA_CRT, Chain, IssueRequest, Purpose, ReadyCertificate, Role, Source, TLS_CRT, TLS_KEY, Usage, check,
-    is_outdated, renew_at, source, spread, valid_for, value,
+    CA_CRT, Chain, IssueRequest, Purpose, ReadyCertificate, Role, Source, TLS_CRT, TLS_KEY, Usage, aged,
+    check, source, spread, valid_for, value,
 };
-use crate::resources::may_apply;
-use crate::wanted;
 
 /// What is issued, and what stays. The shell signs and draws the password.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Issue {
-    /// The certificate.
     pub certificate: Part<ReadyCertificate, Box<IssueRequest>>,
     /// The name and password, where the user has one; a new one is for the user of this name.
     pub login: Part<Option<Login>, String>,
@@ -90,7 +88,7 @@ pub(super) fn next(observed: &ObservedUser, cluster: &EtcdCluster, rights: &Righ
     let user = &observed.user;
     let uid = user.metadata.uid.as_deref().unwrap_or_default();
     let is_taken = |secret: &&String| {
-        observed.secrets.get(*secret).is_some_and(|secret| may_apply(&secret.metadata, uid).is_err())
+        observed.secrets.get(*secret).is_some_and(|secret| owner_uid(&secret.metadata) != Some(uid))
     };
     if let Some(taken) = secret_names(user).iter().find(is_taken) {
         let message = format!(
@@ -149,7 +147,7 @@ fn issue(
 }
 
 fn authority(observed: &ObservedUser, cluster: &EtcdCluster) -> Result<Authority, Outcome> {
-    let names = wanted::names(cluster);
+    let names = cluster.names();
     if source(cluster.spec.tls.as_ref(), &names, Role::Client) != Source::Operator {
         let message = format!(
             "the operator signs nothing that the members of EtcdCluster {} trust (spec.tls), so it can issue no \
@@ -206,18 +204,13 @@ fn certificate(
         Some(Err(problem)) => return Ok(Certificate::Due(problem.to_string())),
         None => return Ok(Certificate::Due("there is none".to_owned())),
     };
-    let due = renew_at(&chain);
+    if chain.anchor != authority.present {
+        return Ok(Certificate::Due("the cluster's authority was replaced".to_owned()));
+    }
     let since =
         [asked_since(&observed.user.metadata), moment(&cluster.metadata, CERTIFICATES_SINCE_ANNOTATION)];
-    Ok(if chain.anchor != authority.present {
-        Certificate::Due("the cluster's authority was replaced".to_owned())
-    } else if observed.now >= due {
-        Certificate::Due(format!("it is due for renewal since {due}"))
-    } else if since.into_iter().any(|since| is_outdated(&chain, since, observed.now)) {
-        Certificate::Due("a person asked for another one".to_owned())
-    } else {
-        Certificate::Good(chain)
-    })
+    let aged = since.into_iter().find_map(|since| aged(&chain, since, observed.now));
+    Ok(aged.map_or(Certificate::Good(chain), Certificate::Due))
 }
 
 /// A certificate as Secrets of clusters have it.

@@ -12,8 +12,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference}
 
 use super::name;
 use crate::pki::{CA_CRT, ReadyCertificate, TLS_CRT, TLS_KEY, value};
-use crate::resources::{Component, labels};
-use crate::wanted;
+use crate::resources::{Component, controller, labels};
 
 /// Type of the Secrets, as Service Binding wishes it.
 const SECRET_TYPE: &str = "servicebinding.io/etcd";
@@ -29,7 +28,6 @@ const PASSWORD: &str = "password";
 /// What a program connects with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Credentials {
-    /// The certificate and its key.
     pub certificate: ReadyCertificate,
     /// The authority that signed it, where the layout has it.
     pub authority: Option<ReadyCertificate>,
@@ -42,7 +40,6 @@ pub struct Credentials {
 pub struct Login {
     /// What the user is called in etcd.
     pub username: String,
-    /// The password.
     pub password: String,
     /// When it was made.
     pub since: Timestamp,
@@ -121,7 +118,7 @@ pub(super) fn write(
     trusted: &[u8],
     credentials: &Credentials,
 ) -> Vec<Secret> {
-    let names = wanted::names(cluster);
+    let names = cluster.names();
     let host = format!("{}.{}.svc", names.client_service(), names.namespace());
     let [certificate, key] = certificate_keys(user.spec.layout);
     let mut client = BTreeMap::from([
@@ -182,14 +179,8 @@ fn secret(
         own.insert(CLUSTER_API_LABEL.to_owned(), name(user));
     }
     let since = login.map(|login| (PASSWORD_SINCE_ANNOTATION.to_owned(), login.since.to_string()));
-    let owner = OwnerReference {
-        api_version: format!("{}/{}", crds::GROUP, crds::VERSION),
-        kind: "EtcdUser".to_owned(),
-        name: name(user),
-        uid: user.metadata.uid.clone().unwrap_or_default(),
-        controller: Some(true),
-        block_owner_deletion: Some(false),
-    };
+    let owner = controller("EtcdUser", &name(user), user.metadata.uid.as_deref().unwrap_or_default());
+    let owner = OwnerReference { block_owner_deletion: Some(false), ..owner };
     Secret {
         metadata: ObjectMeta {
             name: Some(secret_name),

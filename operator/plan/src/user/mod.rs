@@ -28,15 +28,14 @@ pub use rights::{Grant, Rights, role_name, role_names, user_names};
 
 use crate::backup::{FinalizerChange, not_serving};
 use crate::limits;
+use crate::observed::has_finalizer;
 use crate::reading::Reading;
 use crate::report::{Note, NoteKind};
 
 /// All facts about one user at one moment.
 #[derive(Clone, Debug)]
 pub struct ObservedUser {
-    /// The moment.
     pub now: Timestamp,
-    /// The object.
     pub user: EtcdUser,
     /// The cluster it names, if it exists.
     pub cluster: Option<EtcdCluster>,
@@ -54,53 +53,21 @@ pub struct ObservedUser {
 #[derive(Clone, Debug, PartialEq)]
 pub enum UserAction {
     /// Make a role that allows nothing yet.
-    AddRole {
-        /// Its name.
-        role: String,
-    },
+    AddRole { role: String },
     /// Let a role do something.
-    Grant {
-        /// The role.
-        role: String,
-        /// What it may do.
-        grant: Grant,
-    },
+    Grant { role: String, grant: Grant },
     /// Let a role not do something any more.
-    Revoke {
-        /// The role.
-        role: String,
-        /// What it might do.
-        grant: Grant,
-    },
+    Revoke { role: String, grant: Grant },
     /// Make a user that is known by its certificate alone.
-    AddUser {
-        /// Its name.
-        user: String,
-    },
+    AddUser { user: String },
     /// Give a user a role.
-    GrantRole {
-        /// The user.
-        user: String,
-        /// The role.
-        role: String,
-    },
+    GrantRole { user: String, role: String },
     /// Take a role from a user.
-    RevokeRole {
-        /// The user.
-        user: String,
-        /// The role.
-        role: String,
-    },
+    RevokeRole { user: String, role: String },
     /// Delete a user: it is revoked, or was for a former password.
-    DeleteUser {
-        /// Its name.
-        user: String,
-    },
+    DeleteUser { user: String },
     /// Delete a role.
-    DeleteRole {
-        /// Its name.
-        role: String,
-    },
+    DeleteRole { role: String },
     /// Issue a certificate or make a password. The user of a new password is made before any Secret tells of it.
     Issue(Box<Issue>),
 }
@@ -169,7 +136,7 @@ impl Outcome {
 pub fn is_to_ask(user: &EtcdUser, cluster: Option<&EtcdCluster>) -> bool {
     let never_began = user.status.as_ref().is_none_or(|status| status.cluster_uid.is_none());
     let has_begun = user.metadata.deletion_timestamp.is_none() || !never_began;
-    has_begun && has_finalizer(user) && usable(user, cluster).is_ok()
+    has_begun && has_finalizer(&user.metadata, USER_FINALIZER) && usable(user, cluster).is_ok()
 }
 
 /// Everything to do about a user now.
@@ -184,7 +151,7 @@ pub fn plan_user(observed: &ObservedUser) -> UserPlan {
     };
     if observed.user.metadata.deletion_timestamp.is_some() {
         delete(observed, &mut plan);
-    } else if has_finalizer(&observed.user) {
+    } else if has_finalizer(&observed.user.metadata, USER_FINALIZER) {
         // Not of a deletion: in a namespace that goes, the right to write a status may be gone already.
         plan.status.observed_generation = observed.user.metadata.generation;
         let outcome = go_on(observed, &mut plan).unwrap_or_else(|obstacle| obstacle);
@@ -201,10 +168,6 @@ pub fn plan_user(observed: &ObservedUser) -> UserPlan {
 
 fn name(user: &EtcdUser) -> String {
     user.metadata.name.clone().unwrap_or_default()
-}
-
-fn has_finalizer(user: &EtcdUser) -> bool {
-    user.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == USER_FINALIZER)
 }
 
 /// The cluster, if its users may be changed now.
@@ -350,7 +313,7 @@ fn stalled(ready: &NewCondition, before: &[Condition]) -> Option<NewCondition> {
 
 /// The user goes from etcd before the object goes. A cluster that is gone took it along.
 fn delete(observed: &ObservedUser, plan: &mut UserPlan) {
-    if !has_finalizer(&observed.user) {
+    if !has_finalizer(&observed.user.metadata, USER_FINALIZER) {
         return;
     }
     let living = |cluster: &&EtcdCluster| cluster.metadata.deletion_timestamp.is_none();

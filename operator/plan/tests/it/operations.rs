@@ -87,6 +87,7 @@ fn leadership_moves_once_and_only_to_a_healthy_voter() {
     operation.status = Some(plan.status);
     let done = next(&operation, &world);
     assert_eq!((done.action, done.status.phase), (None, Some(OperationPhase::Succeeded)));
+    assert_eq!(world.pass().report.events, [action.event()], "the same words are one event");
     operation.status = None;
     operation.spec.member = Some("core-9".into());
     let refused = next(&operation, &world);

@@ -40,6 +40,16 @@ fn stateful_set_of_the_smallest_cluster() {
 }
 
 #[test]
+fn members_measure_as_much_as_the_spec_asks_for() {
+    let mut world = World::new(spec(3));
+    world.cluster.spec.options = serde_json::from_value(serde_json::json!({"metrics": "Extensive"})).unwrap();
+    let cluster = validate(&world.cluster, &settings()).unwrap();
+    let pod = set_of(&cluster, None).spec.unwrap().template.spec.unwrap();
+    let flags = pod.containers[0].args.as_ref().unwrap();
+    assert!(flags.contains(&"--metrics=extensive".to_owned()), "{flags:?}");
+}
+
+#[test]
 fn backup_and_restore_jobs() {
     let backup: EtcdBackup = succeeded("nightly", "core");
     let world = World::new(spec(3));

@@ -73,6 +73,8 @@ fn a_due_backup_is_made_once() {
     seen.now = at("2026-11-21T03:00:00Z");
     let plan = plan_schedule(&seen);
     let backup = plan.create.clone().unwrap();
+    let labels = backup.metadata.labels.as_ref().unwrap();
+    assert_eq!((&*labels["app.kubernetes.io/name"], &*labels["kvnode.io/cluster"]), ("kvnode", "core"));
     assert_eq!(backup.metadata.name.as_deref(), Some("nightly-2611210300"));
     assert!(backup.metadata.owner_references.is_none(), "backups outlive their schedule");
     // It exists: neither a second look nor a lost status makes another.
@@ -315,6 +317,33 @@ fn a_cluster_is_not_called_backed_up_by_what_a_schedule_says_of_the_former_one()
     assert_eq!(told(None), ("True".into(), "BackupFresh".into()));
     // Made again under its name; the schedule has not been looked at since.
     assert_eq!(told(Some("another")), ("Unknown".into(), "NoBackupYet".into()));
+}
+
+#[test]
+fn a_second_store_has_backups_of_its_own_and_hides_no_failure_of_the_first() {
+    let mut near = observed("0 3 * * *", "2026-11-23T03:00:00Z");
+    let mut far = near.clone();
+    far.schedule.metadata.name = Some("far".to_owned());
+    far.schedule.spec.store = crate::backups::backup("any", "core").spec.store;
+    let (one, other) = (plan_schedule(&near), plan_schedule(&far));
+    assert_eq!(other.create.as_ref().unwrap().spec.store, far.schedule.spec.store);
+    assert_ne!(one.create.as_ref().unwrap().metadata.name, other.create.as_ref().unwrap().metadata.name);
+    for (nears, fars, told) in [
+        (BackupPhase::Succeeded, BackupPhase::Succeeded, ("True", "BackupFresh")),
+        (BackupPhase::Failed, BackupPhase::Succeeded, ("False", "BackupFailing")),
+        (BackupPhase::Succeeded, BackupPhase::Failed, ("False", "BackupFailing")),
+    ] {
+        near.backups = vec![stored(&one, Some(nears))];
+        far.backups = vec![stored(&other, Some(fars))];
+        let mut cluster = World::new(spec(3)).observe();
+        for seen in [&near, &far] {
+            let status = Some(plan_schedule(seen).status);
+            cluster.schedules.push(EtcdBackupSchedule { status, ..seen.schedule.clone() });
+        }
+        let conditions = world::plan(&cluster).report.status.conditions;
+        let found = find(&conditions, ConditionType::BackupHealthy).unwrap();
+        assert_eq!((found.status.as_str(), found.reason.as_str()), told, "{}", found.message);
+    }
 }
 
 #[test]

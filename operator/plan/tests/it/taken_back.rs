@@ -46,7 +46,7 @@ fn beside(leaf: &str) -> Vec<(&'static str, Value)> {
         "clientService.externalTrafficPolicy" => vec![("clientService.type", json!("NodePort"))],
         "options.autoCompactionMode" => vec![("options.autoCompactionRetention", json!("1000"))],
         "options.autoCompactionRetention" => vec![("options.autoCompactionMode", json!("Periodic"))],
-        "maintenanceWindows.[].timeZone" | "maintenanceWindows.[].durationMinutes" => {
+        "maintenanceWindows.[].timeZone" | "maintenanceWindows.[].durationSeconds" => {
             vec![("maintenanceWindows.[].schedule", json!("0 3 * * *"))]
         }
         "permissions.[].access" | "permissions.[].rangeEnd" => vec![("permissions.[].key", json!("a"))],

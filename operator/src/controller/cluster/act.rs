@@ -57,12 +57,7 @@ pub enum ActError {
     #[error(
         "the member that answered belongs to cluster {found}, expected was {expected}; nothing more was done"
     )]
-    OtherCluster {
-        /// ID in the answer.
-        found: String,
-        /// ID on record.
-        expected: String,
-    },
+    OtherCluster { found: String, expected: String },
     /// MemberAdd named no member.
     #[error("MemberAdd did not say which member it added; the member is removed again")]
     NoMember,
@@ -85,9 +80,12 @@ impl ActError {
         }
     }
 
-    /// True if an object was changed by others since it was seen.
-    pub fn is_conflict(&self) -> bool {
-        matches!(self, Self::Kubernetes(error) if error.is_conflict())
+    /// False if nothing is wrong (see [`KubernetesError::is_failure`]).
+    pub fn is_failure(&self) -> bool {
+        match self {
+            Self::Kubernetes(error) => error.is_failure(),
+            _ => true,
+        }
     }
 }
 
@@ -132,7 +130,7 @@ pub async fn act(ctx: &Context, seen: &Look, action: &Action) -> Result<Acted, A
             tracing::info!(%action, %error, "the members ask to wait");
             Ok(Acted::NotYet)
         }
-        Err(error) if error.is_conflict() => Err(error),
+        Err(error) if !error.is_failure() => Err(error),
         Err(error) => {
             let words = error.to_string();
             ctx.writer.events(cluster.as_ref(), &[action.failure(&words)]).await;
@@ -181,7 +179,7 @@ pub async fn perform(ctx: &Context, fresh: &Look, action: &Action) -> Result<(),
         Action::Promote { member } => Ok(voter(ctx, fresh)?.promote(member.id.0).await?),
         Action::RemoveMember { member, .. } => Ok(voter(ctx, fresh)?.remove(member.id.0).await?),
         Action::MoveLeader { from, to } => Ok(member(ctx, fresh, from)?.move_leader(to.id.0).await?),
-        Action::DeletePod { pod, .. } => Ok(ctx.writer.delete::<Pod>(&Seen::pod(namespace, pod)).await?),
+        Action::DeletePod { pod } => Ok(ctx.writer.delete::<Pod>(&Seen::pod(namespace, pod)).await?),
         Action::QuarantineVolume { claim, pod, end, .. } => {
             quarantine(ctx, &fresh.children.cluster, claim, pod.as_ref(), *end).await
         }

@@ -15,6 +15,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret};
 use kube::ResourceExt;
 use kube::api::ListParams;
 use operator_plan::identity::IdentityRecord;
+use operator_plan::limits::MEMBERS_MAX;
 use operator_plan::observed::{StorageClassView, owner_uid};
 
 use crate::controller::caches::Caches;
@@ -22,7 +23,6 @@ use crate::controller::context::Context;
 use crate::controller::kept;
 use crate::controller::object::{KubernetesError, Object};
 use crate::controller::rights::Get;
-use crate::limits;
 
 /// Label that Kubernetes puts on the pods of a Job.
 pub const JOB_NAME_LABEL: &str = "batch.kubernetes.io/job-name";
@@ -40,19 +40,14 @@ pub enum From {
 
 /// The objects of one cluster.
 pub struct Children {
-    /// The cluster.
     pub cluster: Arc<EtcdCluster>,
-    /// Its StatefulSet.
     pub stateful_set: Option<Arc<StatefulSet>>,
     /// Pods with its label.
     pub pods: Vec<Arc<Pod>>,
-    /// Its volume claims.
     pub claims: Vec<Arc<PersistentVolumeClaim>>,
-    /// Its identity record.
     pub identity: Option<Arc<ConfigMap>>,
     /// Secrets it may need, by name.
     pub secrets: BTreeMap<String, Secret>,
-    /// Its restore Job.
     pub restore_job: Option<Arc<Job>>,
     /// Whether its storage class exists.
     pub storage_class: StorageClassView,
@@ -80,7 +75,7 @@ impl Children {
                 _ => return Ok(None),
             },
         };
-        let names = ClusterNames::new(&namespace, &cluster.name_any());
+        let names = cluster.names();
         let restore_source = match cluster.spec.restored_from().and_then(|from| from.backup_ref.as_ref()) {
             Some(reference) => one(ctx, &ctx.caches.backups, &namespace, &reference.name, from).await?,
             None => None,
@@ -213,7 +208,8 @@ async fn pods(ctx: &Context, names: &ClusterNames, from: From) -> Result<Vec<Arc
     }
 }
 
-fn labelled(names: &ClusterNames) -> ListParams {
+/// Selects what has the label of a cluster.
+pub fn labelled(names: &ClusterNames) -> ListParams {
     ListParams::default().labels(&format!("{CLUSTER_LABEL}={}", names.cluster()))
 }
 
@@ -233,7 +229,7 @@ async fn claims(
     let namespace = names.namespace();
     let (mut all, members) = match from {
         From::Caches => (ctx.caches.claims.of_cluster(namespace, names.cluster()), members),
-        From::Api => (ctx.reader.list(namespace, &labelled(names)).await?, limits::MEMBERS_MAX),
+        From::Api => (ctx.reader.list(namespace, &labelled(names)).await?, MEMBERS_MAX),
     };
     let mut lacking: Vec<String> = (0..members).map(|ordinal| names.claim(ordinal)).collect();
     lacking.retain(|name| !all.iter().any(|claim| claim.name_any() == *name));

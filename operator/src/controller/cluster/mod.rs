@@ -103,15 +103,10 @@ impl Controller for Clusters {
         if let Some(wanted) = plan.objects {
             act::finish_quarantine(ctx, cluster).await?;
             let uid = cluster.uid().unwrap_or_default();
-            let made = objects::make(ctx, seen, &uid, wanted).await;
-            if let Err(error) = &made
-                && !error.is_conflict()
-            {
-                let (at, error) = (seen.observed.now, error.to_string());
-                ctx.note_failures(cluster, |failures| failures.objects_failed(at, &error));
-            }
+            let made = objects::make(ctx, seen, &uid, wanted).await.map_err(PassError::from);
+            ctx.note_made(cluster, seen.observed.now, &made);
             // A policy that refuses a backup, for example, must not keep members from being mended.
-            if plan.action.is_none() || !matches!(made, Err(ObjectsError::Besides(_))) {
+            if plan.action.is_none() || !matches!(made, Err(PassError::Objects(ObjectsError::Besides(_)))) {
                 made?;
             }
         }

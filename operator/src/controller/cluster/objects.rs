@@ -41,20 +41,10 @@ pub enum ObjectsError {
     Besides(KubernetesError),
     /// A certificate.
     #[error("issuing the certificate of Secret {secret} failed: {source}")]
-    Issue {
-        /// Secret it was for.
-        secret: String,
-        /// What is wrong.
-        source: IssueError,
-    },
+    Issue { secret: String, source: IssueError },
     /// A key pair.
     #[error("making a key pair for Secret {secret} failed: {source}; it is tried again")]
-    Key {
-        /// Secret it was for.
-        secret: String,
-        /// What is wrong.
-        source: rcgen::Error,
-    },
+    Key { secret: String, source: rcgen::Error },
 }
 
 impl ObjectsError {
@@ -66,9 +56,12 @@ impl ObjectsError {
         }
     }
 
-    /// True if an object was changed by others since it was seen.
-    pub fn is_conflict(&self) -> bool {
-        matches!(self, Self::Kubernetes(error) | Self::Besides(error) if error.is_conflict())
+    /// False if nothing is wrong (see [`KubernetesError::is_failure`]).
+    pub fn is_failure(&self) -> bool {
+        match self {
+            Self::Kubernetes(error) | Self::Besides(error) => error.is_failure(),
+            Self::Issue { .. } | Self::Key { .. } => true,
+        }
     }
 }
 

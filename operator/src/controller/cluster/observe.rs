@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use crds::EtcdCluster;
 use crds::cert_manager::Certificate;
-use crds::names::{CLUSTER_LABEL, ClusterNames};
+use crds::names::ClusterNames;
 use jiff::Timestamp;
 use k8s_openapi::api::storage::v1::StorageClass;
-use kube::api::ListParams;
 use kube::{Resource, ResourceExt};
 use operator_plan::Reading;
 use operator_plan::identity::IdentityRecord;
@@ -17,9 +16,10 @@ use operator_plan::observed::{
 };
 
 use super::authentication;
-use super::children::{Children, From};
+use super::children::{Children, From, labelled};
 use super::fleet::Standing;
 use super::probe::{self, Former, Heard, Target};
+use crate::controller::cache::own;
 use crate::controller::caches::Caches;
 use crate::controller::context::{Context, name_of};
 use crate::controller::finalizer;
@@ -64,7 +64,7 @@ pub async fn look(
 ) -> Result<Option<Look>, KubernetesError> {
     let Some(children) = Children::gather(ctx, cluster, from).await? else { return Ok(None) };
     let cluster = &children.cluster;
-    let names = ClusterNames::new(&cluster.namespace().unwrap_or_default(), &cluster.name_any());
+    let names = cluster.names();
     // A StatefulSet that this object does not control runs another cluster, for example a deleted one of the same name. What
     // its members say is not said of this one.
     let own_uid = cluster.metadata.uid.as_deref();
@@ -111,8 +111,8 @@ pub async fn look(
         hashes: BTreeMap::new(),
         linearizable_read: answers.linearizable_read,
         backups: backups(ctx, &children, &names),
-        schedules: schedules(ctx, &names),
-        users: users(ctx, &names),
+        schedules: own(ctx.caches.schedules.of_cluster(names.namespace(), names.cluster())),
+        users: own(ctx.caches.users.of_cluster(names.namespace(), names.cluster())),
         root_password,
         load_balancer: load_balancer_of(ctx, cluster, &names),
         update_ahead: None,
@@ -121,7 +121,8 @@ pub async fn look(
     let (name, standing) = (name_of(cluster.as_ref()), Standing::of(&observed));
     observed.update_ahead = ctx.fleet.ahead(&name, standing, observed.now, &ctx.caches);
     if operator_plan::compares_keys(&observed) {
-        observed.hashes = probe::hashes(ctx, &targets, tls.as_ref(), &observed.answers).await;
+        observed.hashes =
+            probe::hashes(ctx, &targets, tls.as_ref(), &observed.answers, &BTreeMap::new()).await;
     }
     Ok(Some(Look { observed, names, targets, tls, former, children }))
 }
@@ -139,9 +140,8 @@ async fn requested(ctx: &Context, cluster: &EtcdCluster, names: &ClusterNames) -
     if cluster.spec.tls.as_ref().is_none_or(|tls| tls.issuer_ref.is_none()) {
         return Reading::Fresh(Vec::new());
     }
-    let of_cluster = ListParams::default().labels(&format!("{CLUSTER_LABEL}={}", names.cluster()));
-    match ctx.reader.list::<Certificate>(names.namespace(), &of_cluster).await {
-        Ok(found) => Reading::Fresh(found.iter().map(|certificate| Certificate::clone(certificate)).collect()),
+    match ctx.reader.list::<Certificate>(names.namespace(), &labelled(names)).await {
+        Ok(found) => Reading::Fresh(own(found)),
         Err(error) if error.is_not_found() => Reading::Unreachable {
             error: "this Kubernetes cluster has no kind Certificate; install cert-manager, or take the issuer back"
                 .to_owned(),
@@ -162,8 +162,7 @@ fn identity(children: &Children) -> IdentityView {
 }
 
 fn backups(ctx: &Context, children: &Children, names: &ClusterNames) -> Vec<crds::EtcdBackup> {
-    let found = ctx.caches.backups.of_cluster(names.namespace(), names.cluster());
-    let mut found: Vec<_> = found.iter().map(|backup| backup.as_ref().clone()).collect();
+    let mut found = own(ctx.caches.backups.of_cluster(names.namespace(), names.cluster()));
     if let Some(source) = &children.restore_source
         && !found.iter().any(|backup| backup.uid() == source.uid())
     {
@@ -188,17 +187,4 @@ fn fixed_classes(ctx: &Context) -> Vec<String> {
     let mut names: Vec<String> = fixed.iter().map(|class| class.name_any()).collect();
     names.sort_unstable();
     names
-}
-
-fn schedules(ctx: &Context, names: &ClusterNames) -> Vec<crds::EtcdBackupSchedule> {
-    let found = ctx.caches.schedules.of_cluster(names.namespace(), names.cluster());
-    found.iter().map(|schedule| schedule.as_ref().clone()).collect()
-}
-
-fn users(ctx: &Context, names: &ClusterNames) -> Vec<crds::EtcdUser> {
-    let found = ctx.caches.users.of_cluster(names.namespace(), names.cluster());
-    let mut found: Vec<_> = found.iter().map(|user| user.as_ref().clone()).collect();
-    // The same facts must give the same plan.
-    found.sort_by_key(ResourceExt::name_any);
-    found
 }

@@ -12,14 +12,14 @@ use futures::future::{Either, join_all, select, select_ok};
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::ResourceExt;
 use kvnode_contract::{
-    Authentication, CertificatesInUse, History, LogEnd, MemberReport, MemberState, Nonce, REPORT_BYTES_MAX,
-    REPORT_PATH, ReportError, Room,
+    CertificatesInUse, MemberReport, MemberState, REPORT_BYTES_MAX, REPORT_PATH, ReportError,
 };
 use kvnode_proto::etcdserverpb as pb;
 use operator_plan::Reading;
 use operator_plan::ids::{ClusterId, MemberId, Ordinal};
 use operator_plan::observed::{
     KeyHash, Member, MemberAnswer, MemberList, ReadAnswer, ServingMember, electorate, owner_uid,
+    serving_members,
 };
 use operator_plan::pki::{CA_CRT, TLS_CRT, TLS_KEY};
 use operator_plan::version::Version;
@@ -31,7 +31,6 @@ use crate::limits;
 /// A pod to ask.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// Its ordinal.
     pub ordinal: Ordinal,
     /// Its address.
     pub ip: IpAddr,
@@ -56,13 +55,11 @@ pub struct Answers {
     pub certificates: BTreeMap<Ordinal, CertificatesInUse>,
     /// The answer of each former member, by endpoint.
     pub former: BTreeMap<String, Reading<ServingMember>>,
-    /// The member list.
     pub members: Reading<MemberList>,
     /// Members for which the CORRUPT alarm stands.
     pub corrupt: Vec<MemberId>,
     /// Members for which the NOSPACE alarm stands.
     pub no_space: Reading<Vec<MemberId>>,
-    /// A linearizable read.
     pub linearizable_read: Reading<ReadAnswer>,
 }
 
@@ -172,8 +169,7 @@ enum Place<'a> {
 impl Heard<'_> {
     /// Clients of the voters whose word counts for the cluster, the leader first.
     pub fn voters(&self, ctx: &Context) -> Vec<MemberClient> {
-        let ours = self.answers.iter();
-        let ours = ours.filter_map(|(o, answer)| Some((Place::Pod(*o), answer.fresh()?.serving()?)));
+        let ours = serving_members(self.answers).map(|(ordinal, said)| (Place::Pod(ordinal), said));
         let former = self.former.iter();
         let former = former.filter_map(|(url, said)| Some((Place::Endpoint(url), said.fresh()?)));
         electorate(ours.chain(former)).into_iter().filter_map(|place| self.client(ctx, place)).collect()
@@ -218,34 +214,30 @@ async fn answer(
     let url = format!("{}{REPORT_PATH}", url("http", target.ip, METRICS_PORT));
     let (status, said) = match select(status, Box::pin(report(&ctx.http, &url))).await {
         Either::Left((status, said)) => (status, said.await),
-        Either::Right((Some(Said::Doing(report)), _)) => {
-            let certificates = report.certificates.clone();
-            return (Reading::Fresh(MemberAnswer::Reported(report)), certificates);
+        Either::Right((Some(Ok(report)), _)) if !serves(&report) => {
+            (Err("it has no API yet".to_owned()), Some(Ok(report)))
         }
         Either::Right((said, status)) => (status.await, said),
     };
-    let certificates = match &said {
-        Some(Said::Doing(report)) => report.certificates.clone(),
-        Some(Said::Serving { certificates, .. }) => certificates.clone(),
-        Some(Said::Unknown { .. }) | None => None,
-    };
+    let certificates = said.as_ref().and_then(|said| said.as_ref().ok()?.certificates.clone());
     (together(status, said), certificates)
 }
 
 /// What a pod answered on both of its ports.
 fn together(status: Result<ServingMember, String>, said: Option<Said>) -> Reading<MemberAnswer> {
     match (status, said) {
-        (status, Some(Said::Unknown { version })) => {
+        (status, Some(Err(version))) => {
             Reading::Fresh(MemberAnswer::UnknownContract { version, serving: status.ok() })
         }
-        (Ok(serving), Some(Said::Serving { process, room, history, log, authentication, .. })) => {
-            let process = Some(process);
+        (Ok(serving), Some(Ok(report))) if serves(&report) => {
+            let MemberReport { nonce, room, history, log, authentication, .. } = report;
+            let process = Some(nonce);
             let serving = ServingMember { process, room, history, log, authentication, ..serving };
             Reading::Fresh(MemberAnswer::Serving(serving))
         }
         (Ok(serving), _) => Reading::Fresh(MemberAnswer::Serving(serving)),
-        (Err(_), Some(Said::Doing(report))) => Reading::Fresh(MemberAnswer::Reported(report)),
-        (Err(error), Some(Said::Serving { .. }) | None) => Reading::Unreachable { error },
+        (Err(_), Some(Ok(report))) if !serves(&report) => Reading::Fresh(MemberAnswer::Reported(report)),
+        (Err(error), _) => Reading::Unreachable { error },
     }
 }
 
@@ -287,31 +279,11 @@ fn serving(status: &pb::StatusResponse, voters: Option<Vec<MemberId>>) -> Result
     })
 }
 
-/// What a pod says on its health port.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Said {
-    /// What it is doing: it does not serve yet.
-    Doing(MemberReport),
-    /// That it serves, and what only its process knows.
-    Serving {
-        /// The process that does.
-        process: Nonce,
-        /// On its volume and in memory.
-        room: Option<Room>,
-        /// Taken by former revisions.
-        history: Option<History>,
-        /// The end of its log.
-        log: Option<LogEnd>,
-        /// The certificates that it uses.
-        certificates: Option<CertificatesInUse>,
-        /// Whether clients have to be users.
-        authentication: Option<Authentication>,
-    },
-    /// Something in a version of the contract that this operator does not know.
-    Unknown {
-        /// The version.
-        version: u32,
-    },
+/// What a pod says on its health port: a report, or the version of a contract that this operator does not know.
+type Said = Result<MemberReport, u32>;
+
+fn serves(report: &MemberReport) -> bool {
+    matches!(report.state, MemberState::Serving { .. })
 }
 
 /// A client for the health ports of pods. Any program may have a pod's address, so it follows no redirect. It keeps no
@@ -339,18 +311,8 @@ async fn report(http: &reqwest::Client, url: &str) -> Option<Said> {
         body.extend_from_slice(&chunk);
     }
     match MemberReport::from_json(&body) {
-        Ok(MemberReport {
-            state: MemberState::Serving { .. },
-            nonce: process,
-            room,
-            history,
-            log,
-            certificates,
-            authentication,
-            ..
-        }) => Some(Said::Serving { process, room, history, log, certificates, authentication }),
-        Ok(report) => Some(Said::Doing(report)),
-        Err(ReportError::Version(version)) => Some(Said::Unknown { version }),
+        Ok(report) => Some(Ok(report)),
+        Err(ReportError::Version(version)) => Some(Err(version)),
         Err(ReportError::Malformed(_)) => None,
     }
 }
@@ -361,9 +323,12 @@ async fn alarms(
     answers: &BTreeMap<Ordinal, Reading<MemberAnswer>>,
 ) -> Result<Vec<(pb::AlarmType, MemberId)>, String> {
     let leader = voters.first().ok_or("no voter answers")?;
-    let mut serving = answers.values().filter_map(|answer| answer.fresh()?.serving());
-    if serving.all(|member| member.errors.is_empty()) {
+    if serving_members(answers).all(|(_, member)| member.errors.is_empty()) {
         return Ok(Vec::new());
+    }
+    // They are told by way of a leader: without one, each look would wait until a deadline has passed.
+    if serving_members(answers).all(|(_, member)| member.leader.is_none()) {
+        return Err("no member knows a leader".to_owned());
     }
     leader.alarms().await.map_err(|error| error.to_string())
 }
@@ -372,24 +337,33 @@ fn of_type(alarms: &[(pb::AlarmType, MemberId)], wanted: pb::AlarmType) -> Vec<M
     alarms.iter().filter(|(alarm, _)| *alarm == wanted).map(|(_, member)| *member).collect()
 }
 
-/// Hashes of the keys of all members that serve, at a revision that each of them has. A member reads all its keys for it.
+/// Hashes of the keys of all members that serve, at a revision that each of them has. A member reads all its keys for it, so none
+/// is asked of which the hash is `known`, by its ID.
 pub async fn hashes(
     ctx: &Context,
     targets: &[Target],
     tls: Option<&TlsMaterial>,
     answers: &BTreeMap<Ordinal, Reading<MemberAnswer>>,
+    known: &BTreeMap<String, KeyHash>,
 ) -> BTreeMap<Ordinal, KeyHash> {
-    let serving = answers.iter().filter_map(|(ordinal, answer)| Some((*ordinal, answer.fresh()?.serving()?)));
-    let serving: Vec<(Ordinal, i64)> = serving.map(|(ordinal, member)| (ordinal, member.revision)).collect();
-    let Some(revision) = serving.iter().map(|(_, revision)| *revision).min() else { return BTreeMap::new() };
-    let asked = serving.iter().map(|(ordinal, _)| async move {
-        Some((*ordinal, hash(ctx, targets, tls, *ordinal, revision).await?))
+    let Some(revision) = serving_members(answers).map(|(_, member)| member.revision).min() else {
+        return BTreeMap::new();
+    };
+    let asked = serving_members(answers).map(|(ordinal, member)| {
+        let known =
+            known.get(&member.member_id.to_string()).filter(|hash| hash.revision == revision).copied();
+        async move {
+            match known {
+                Some(hash) => Some((ordinal, hash)),
+                None => Some((ordinal, hash(ctx, targets, tls, ordinal, revision).await?)),
+            }
+        }
     });
     join_all(asked).await.into_iter().flatten().collect()
 }
 
 /// Hash of a member's keys up to a revision, if it answers.
-pub async fn hash(
+async fn hash(
     ctx: &Context,
     targets: &[Target],
     tls: Option<&TlsMaterial>,
@@ -471,12 +445,14 @@ fn url(scheme: &str, ip: IpAddr, port: u16) -> String {
 mod tests {
     use std::net::SocketAddr;
 
+    use kvnode_contract::{Authentication, History, LogEnd, Nonce, Room};
     use serde_json::json;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
     use tokio::task::JoinHandle;
 
     use super::*;
+    use crate::etcd::Pool;
 
     #[test]
     fn only_pods_with_an_address_that_have_not_ended_are_asked() {
@@ -519,25 +495,48 @@ mod tests {
         let member = status().unwrap();
         let known = Reading::Fresh(MemberAnswer::Serving(member.clone()));
         assert_eq!(together(status(), None), known, "etcd itself reports nothing");
-        let process = Nonce::from_text("n-7");
-        let (room, history, log) = (Some(Room::default()), Some(History::default()), Some(LogEnd::default()));
-        let authentication = Some(Authentication::default());
+        let (cluster, id) = (ClusterId(0xc), MemberId(7));
+        let report = MemberReport {
+            version: 1,
+            cluster_uid: "u-1".to_owned(),
+            nonce: Nonce::from_text("n-7"),
+            peers: BTreeMap::new(),
+            hears: BTreeMap::new(),
+            room: Some(Room::default()),
+            history: Some(History::default()),
+            log: Some(LogEnd::default()),
+            certificates: None,
+            authentication: Some(Authentication::default()),
+            state: MemberState::Serving { cluster, member: id, leader: None, applied_index: 9 },
+        };
         let told = ServingMember {
-            process: Some(process.clone()),
-            room,
-            history,
-            log,
-            authentication,
+            process: Some(report.nonce.clone()),
+            room: report.room,
+            history: report.history,
+            log: report.log,
+            authentication: report.authentication,
             ..member.clone()
         };
         let told = Reading::Fresh(MemberAnswer::Serving(told));
-        let said = Said::Serving { process, room, history, log, certificates: None, authentication };
-        assert_eq!(together(status(), Some(said)), told);
+        assert_eq!(together(status(), Some(Ok(report))), told);
         let unknown = MemberAnswer::UnknownContract { version: 9, serving: Some(member) };
-        assert_eq!(together(status(), Some(Said::Unknown { version: 9 })), Reading::Fresh(unknown));
+        assert_eq!(together(status(), Some(Err(9))), Reading::Fresh(unknown));
         let unknown = MemberAnswer::UnknownContract { version: 9, serving: None };
         let silent = Err("timed out".to_owned());
-        assert_eq!(together(silent, Some(Said::Unknown { version: 9 })), Reading::Fresh(unknown));
+        assert_eq!(together(silent, Some(Err(9))), Reading::Fresh(unknown));
+    }
+
+    #[tokio::test]
+    async fn members_without_a_leader_are_not_asked_for_alarms() {
+        let status = pb::StatusResponse {
+            header: Some(pb::ResponseHeader::default()),
+            errors: vec!["etcdserver: no leader".to_owned()],
+            ..pb::StatusResponse::default()
+        };
+        let member = MemberAnswer::Serving(serving(&status, None).unwrap());
+        let answers = BTreeMap::from([(Ordinal(0), Reading::Fresh(member))]);
+        let voter = Pool::default().member("http://127.0.0.1:1", None).unwrap();
+        assert_eq!(alarms(&[voter], &answers).await.unwrap_err(), "no member knows a leader");
     }
 
     /// The address of a server that reads one request and answers it, `more` without end. Its task ends with the bytes that
@@ -578,7 +577,7 @@ mod tests {
         let (pod, _) = server(moved, b"").await;
         assert_eq!(ask_report(pod).await, None);
         // Asked for itself, that place answers.
-        assert_eq!(ask_report(elsewhere).await, Some(Said::Unknown { version: 9 }));
+        assert_eq!(ask_report(elsewhere).await, Some(Err(9)));
     }
 
     #[tokio::test]

@@ -47,7 +47,7 @@ async fn what_was_decided_on_an_old_look_is_not_done() {
     assert!(world.api.get(POD).is_some());
     world.api.edit(SET, |now| *now.pointer_mut(HASH).unwrap() = set.pointer(HASH).unwrap().clone());
     world.api.overtake("pods");
-    assert!(act(&world.ctx, &seen, &delete).await.unwrap_err().is_conflict());
+    assert!(!act(&world.ctx, &seen, &delete).await.unwrap_err().is_failure());
     assert_eq!(world.ctx.failures(seen.children.cluster.as_ref()).last(), None, "it is no failure");
     assert_eq!(act(&world.ctx, &seen, &delete).await.unwrap(), Acted::Done);
     assert!(world.api.get(POD).is_none());

@@ -33,5 +33,5 @@ async fn clusters_without_quorum_share_a_few_turns_in_all_namespaces() {
     });
     let _held: Vec<_> = turns.collect();
     world.ctx.turns.is_slow(&("db".to_owned(), "core".to_owned()));
-    assert_eq!(world.pass().await.unwrap(), limits::SLOW_PASS_RETRY);
+    assert_eq!(world.pass().await.unwrap(), limits::PASS_RETRY);
 }

@@ -77,6 +77,8 @@ data:
     spec:
       priorityClassName: system-node-critical
       tolerations: [{ operator: Exists, effect: NoSchedule }]
+      # A network of its own would take longer to set up than the folder.
+      hostNetwork: true
       containers:
         - name: helper-pod
           image: docker.io/library/busybox:latest

@@ -212,7 +212,7 @@ impl World {
 
     /// A user says when members may be disturbed: for an hour from each of these times on.
     pub fn maintain(&mut self, schedule: &str) {
-        let window = serde_json::json!({"schedule": schedule, "durationMinutes": 60});
+        let window = serde_json::json!({"schedule": schedule, "durationSeconds": 3600});
         self.cluster.spec.maintenance_windows = vec![serde_json::from_value(window).unwrap()];
     }
 

@@ -70,7 +70,7 @@ impl World {
                     let _no_cut = self.act(&action);
                 }
             }
-            Action::DeletePod { pod, .. } if has_pod(self, &pod.uid) => {
+            Action::DeletePod { pod } if has_pod(self, &pod.uid) => {
                 let _no_cut = self.act(&action);
             }
             _ => {}
@@ -178,7 +178,7 @@ impl World {
             Action::AddLearner { pod, nonce, .. } => {
                 format!("{}/{}", names.of(&pod.uid), names.of(nonce.as_str()))
             }
-            Action::DeletePod { pod, .. } => names.of(&pod.uid).to_string(),
+            Action::DeletePod { pod } => names.of(&pod.uid).to_string(),
             Action::QuarantineVolume { claim, .. } => {
                 let same = self.volumes.values().any(|volume| volume.uid == claim.uid);
                 same.to_string()

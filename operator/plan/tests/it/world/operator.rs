@@ -210,7 +210,7 @@ impl World {
                 self.elect();
             }
             Action::MoveLeader { to, .. } => self.leader = Some(to.id),
-            Action::DeletePod { pod, .. } => self.delete_pod(pod),
+            Action::DeletePod { pod } => self.delete_pod(pod),
             Action::DisarmCorrupt { member } => self.corrupt.retain(|id| id != member),
             Action::DisarmNoSpace { member } => self.used.disarm(*member),
             Action::Compact { revision } => self.used.compact(*revision),

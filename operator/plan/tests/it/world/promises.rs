@@ -20,7 +20,7 @@ impl World {
                 assert_eq!(self.creations, 0, "a cluster is created once");
                 assert!(self.members.is_empty());
             }
-            Action::DeletePod { pod, .. } => {
+            Action::DeletePod { pod } => {
                 let (ordinal, _) = self.pods.iter().find(|(_, p)| p.uid == pod.uid).expect("the very pod");
                 if let Some(member) = self.member_at(*ordinal).filter(|_| self.runs(*ordinal)) {
                     self.check_restart(*ordinal, member);

@@ -168,7 +168,7 @@ impl World {
             Some(PodTrouble::ImagePull { image: pod.image.clone(), message: "not found".into() })
         } else if removed && pod.starts_in == 0 {
             let message = "back-off restarting failed container: exit code 71".into();
-            Some(PodTrouble::Failing { container: "kvnode".into(), message, exit_code: Some(71) })
+            Some(PodTrouble::Failing { message })
         } else {
             None
         };
@@ -198,8 +198,6 @@ impl World {
             ready: container == ContainerState::Ready && !sidecar_fails,
             unready_since: None,
             terminating: pod.gone_in.is_some(),
-            created_at: None,
-            node: None,
             template_hash: Some(pod.hash.clone()),
             ticket: pod.ticket.clone(),
             ticket_given_at: pod.ticket_given_at,
