@@ -106,8 +106,8 @@ stop() {
 # --- languages: install_* fetches and builds what the tests depend on, once for each state of the lock file; run_* runs
 # the tests; count_* reads from their output how many passed.
 
-install_go() { cd "$CLIENTS/go" && go mod download && go test -count=1 -run '^$' . ; }
-run_go() { cd "$CLIENTS/go" && go test -count=1 -timeout "$((RUN_SECONDS_MAX - 10))s" -v .; }
+install_go() { in_go_module "$CLIENTS/go" go test -count=1 -run '^$' .; }
+run_go() { in_go_module "$CLIENTS/go" go test -count=1 -timeout "$((RUN_SECONDS_MAX - 10))s" -v .; }
 count_go() { grep -c '^--- PASS'; }
 
 venv() { echo "$BUILT/python-$(hash_of "$CLIENTS/python/requirements.txt" "$(python3 --version)")"; }

@@ -8,11 +8,13 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
-# Fills MODULE, PACKAGES (`tool`: all that the go.mod lists), TAGS and LDFLAGS for a name.
+# Fills MODULE, PACKAGES (`tool`: all that the go.mod lists), TAGS, GCFLAGS and LDFLAGS for a name.
 specify() {
   local minor=${KUBERNETES_VERSION#v1.}
   local version=k8s.io/component-base/version
-  MODULE=$1 PACKAGES=tool TAGS='' LDFLAGS='-s -w'
+  MODULE=$1 PACKAGES=tool TAGS='' GCFLAGS='' LDFLAGS='-s -w'
+  # These have little to do and share few packages with the others. Without inlining they are compiled in three quarters of the time.
+  case $1 in helm | promtool | versitygw | coredns | local-path) GCFLAGS=-l ;; esac
   case $1 in
     kind | helm | etcd | etcd-3.6 | benchmark | versitygw | coredns | local-path | kube-network-policies) ;;
     containerd) TAGS='no_btrfs no_devmapper no_zfs' ;;
@@ -31,7 +33,7 @@ specify() {
 
 directory() {
   specify "$1"
-  echo "$CACHE/tools/$1-$(hash_of "$KIND_DIR/tools/$MODULE" "$PACKAGES" "$TAGS" "$LDFLAGS" "$(toolchain)")"
+  echo "$CACHE/tools/$1-$(hash_of "$KIND_DIR/tools/$MODULE" "$PACKAGES" "$TAGS" "$GCFLAGS" "$LDFLAGS" "$(toolchain)")"
 }
 
 # What a tool is built with: another version of it builds anew.
@@ -54,8 +56,8 @@ compile() {
     mv -T "$out.part" "$out"
     return
   fi
-  (cd "$KIND_DIR/tools/$MODULE" &&
-    CGO_ENABLED=0 GOWORK=off nice -n 10 go build -mod=readonly -buildvcs=false -trimpath -tags "$TAGS" -ldflags "$LDFLAGS" -o "$out.part/" "$PACKAGES")
+  in_go_module "$KIND_DIR/tools/$MODULE" \
+    nice -n 10 go build -tags "$TAGS" -gcflags "all=-dwarf=false $GCFLAGS" -ldflags "$LDFLAGS" -o "$out.part/" "$PACKAGES"
   # A program is called after its package's folder, which may say nothing; of two versions of etcd the older one is told
   # apart by name.
   case $1 in

@@ -174,7 +174,7 @@ for name in "$@"; do
     compile_go_tests "$HERE" "$BINARIES-$package" -tags e2e "go.etcd.io/etcd/tests/v3/$package"
 done
 # Fixtures lie beside the sources.
-SOURCES=$(in_go_module "$HERE" go list -mod=readonly -m -f '{{.Dir}}' go.etcd.io/etcd/tests/v3)
+SOURCES=$(in_go_module "$HERE" go list -m -f '{{.Dir}}' go.etcd.io/etcd/tests/v3)
 GIVEN_SERVER=${SERVER:-}
 server_to_test
 WORK=$(mktemp -d "$CACHE/conformance.XXXXXX")

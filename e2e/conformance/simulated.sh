@@ -16,7 +16,7 @@ PART=200
 # build_judge INTO: builds into a neighbour and renames, as compile_go_tests does.
 build_judge() {
   mkdir -p "$CACHE/tools"
-  in_go_module "$HERE" nice -n 10 go build -mod=readonly -trimpath -ldflags '-s -w' -o "$1.part" ./judge
+  in_go_module "$HERE" nice -n 10 go build -ldflags '-s -w' -o "$1.part" ./judge
   mv -T "$1.part" "$1"
 }
 

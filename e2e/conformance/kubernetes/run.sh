@@ -42,7 +42,7 @@ BINARIES=$CACHE/tools/kubernetes-tests-$(
 )
 [ -d "$BINARIES" ] || quiet "building Kubernetes' tests from their Go module" \
   compile_go_tests "$HERE" "$BINARIES" "${ALL[@]/#/k8s.io\/apiserver\/pkg\/}"
-SOURCES=$(in_go_module "$HERE" go list -mod=readonly -m -f '{{.Dir}}' k8s.io/apiserver)
+SOURCES=$(in_go_module "$HERE" go list -m -f '{{.Dir}}' k8s.io/apiserver)
 server_to_test
 SERVER=$(realpath "$(command -v "$SERVER")")
 export SERVER
