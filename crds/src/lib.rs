@@ -8,6 +8,7 @@
 //! operator creates. The manifests in `yaml/`, which the chart has too, are generated: `cargo run -p crds --bin crdgen`.
 
 pub mod backup;
+pub mod bootstrap;
 pub mod cert_manager;
 pub mod cluster;
 pub mod conditions;

@@ -10,7 +10,7 @@
 //!
 //! If the `EtcdCluster` is deleted meanwhile, its members leave the cluster to the former ones. A finalizer holds it until then.
 
-use crds::cluster::{JoinSource, JoinUntil};
+use crds::bootstrap::{JoinSource, JoinUntil};
 use crds::names::{JOINED_FINALIZER, host_of};
 use crds::{EtcdCluster, Reason};
 

@@ -1,6 +1,6 @@
 //! The questions that decisions ask of an observation, each answered in one place.
 
-use crds::cluster::JoinSource;
+use crds::bootstrap::JoinSource;
 use crds::names::ClusterNames;
 use jiff::Timestamp;
 use kvnode_contract::{MemberExit, MemberState, Nonce, Room, bootstrap_member_id, cluster_id};

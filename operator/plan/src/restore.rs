@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crds::Reason;
 use crds::backup::BackupPhase;
-use crds::cluster::BackupSource;
+use crds::bootstrap::BackupSource;
 use crds::store::BackupStore;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;

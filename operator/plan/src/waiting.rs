@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crds::Reason;
-use crds::cluster::JoinUntil;
+use crds::bootstrap::JoinUntil;
 
 use crate::observed::Resize;
 use crate::version::Version;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crds::cluster::JoinSource;
+use crds::bootstrap::JoinSource;
 use crds::names::{CLIENT_PORT, CLUSTER_LABEL, METRICS_PORT, PEER_PORT};
 use k8s_openapi::api::networking::v1::{
     NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort, NetworkPolicySpec,

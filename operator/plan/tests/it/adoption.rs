@@ -1,7 +1,7 @@
 //! A cluster that serves elsewhere is taken over, and given back, whenever the operator dies and whatever else fails. The world
 //! checks each step: no quorum is lost, and a former member goes only if those that stay serve at once.
 
-use crds::cluster::JoinUntil;
+use crds::bootstrap::JoinUntil;
 use crds::conditions::{ConditionStatus, ConditionType, find, is};
 use crds::names::JOINED_FINALIZER;
 use operator_plan::identity::Origin;

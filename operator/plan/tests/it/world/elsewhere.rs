@@ -1,6 +1,6 @@
 //! A cluster of etcd that was there before: its members run elsewhere, and ours take their place.
 
-use crds::cluster::JoinUntil;
+use crds::bootstrap::JoinUntil;
 use serde_json::json;
 
 use super::*;
