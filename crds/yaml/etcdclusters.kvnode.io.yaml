@@ -318,9 +318,9 @@ spec:
                                 type: string
                               forcePathStyle:
                                 default: true
-                                description: >-
-                                  Address the bucket as a path instead of a host name; most servers other than
-                                  AWS want this.
+                                description: |-
+                                  Address the bucket as a path instead of a host name; most servers other than AWS want this.
+                                  Default: true.
                                 type: boolean
                               insecure:
                                 description: "Allows an `http://` endpoint: everything, a session token included, crosses the network in clear."
@@ -333,7 +333,9 @@ spec:
                                 type: string
                               region:
                                 default: us-east-1
-                                description: Region of the bucket.
+                                description: |-
+                                  Region of the bucket.
+                                  Default: us-east-1.
                                 maxLength: 63
                                 minLength: 1
                                 type: string
@@ -407,6 +409,9 @@ spec:
                         description: |-
                           How far to go. It may be changed at any time; what was done stays done. Default: Minority. If you delete this
                           EtcdCluster before the former members have left, its own members leave the cluster instead.
+                          Minority: They vote as long as the former members are a quorum without them. The one after that only learns.
+                          Voters: All of them vote, beside the former members.
+                          Alone: Leadership moves to them, and the former members are removed.
                         enum:
                         - Minority
                         - Voters
@@ -428,9 +433,9 @@ spec:
                 properties:
                   soakSeconds:
                     default: 600
-                    description: >-
-                      Seconds for which the learner runs before its keys are compared with those of
-                      the members.
+                    description: |-
+                      Seconds for which the learner runs before its keys are compared with those of the members.
+                      Default: 600.
                     format: int64
                     maximum: 604800.0
                     minimum: 0.0
@@ -460,7 +465,11 @@ spec:
                     description: Annotations of the Service, for load balancers and name services for example.
                     type: object
                   externalTrafficPolicy:
-                    description: Where a node passes clients from outside on to.
+                    description: |-
+                      Whether a node passes clients on to members of other nodes (Cluster, the default), or to its own alone, which then see
+                      the clients' addresses (Local).
+                      Cluster: To members of any node.
+                      Local: To members of its own.
                     enum:
                     - Cluster
                     - Local
@@ -474,7 +483,11 @@ spec:
                     pattern: ^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$
                     type: string
                   type:
-                    description: Where a Service can be reached.
+                    description: |-
+                      Type of the Service. Default: ClusterIP.
+                      ClusterIP: Inside the Kubernetes cluster.
+                      NodePort: At a port of every node, too.
+                      LoadBalancer: At a load balancer, too.
                     enum:
                     - ClusterIP
                     - NodePort
@@ -494,6 +507,9 @@ spec:
                 description: |-
                   What happens to volumes when this object is deleted. After a change wait until `status.observedGeneration` has
                   followed before deleting it.
+                  Retain: Data stays until a human deletes it.
+                  Delete: Data goes with the object.
+                  Default: Retain.
                 enum:
                 - Retain
                 - Delete
@@ -503,6 +519,7 @@ spec:
                 description: |-
                   Puts the members to sleep: no pod runs, and volumes, identity and certificates are kept. Where an EtcdBackupSchedule
                   names the cluster, a backup is made first. What else is changed of members and volumes waits until they are awake.
+                  Default: false.
                 type: boolean
               image:
                 description: "Image of the members, where it is none of the operator's: from your own registry, or of your own making."
@@ -542,7 +559,11 @@ spec:
                 - message: "must name each family once: IPv4, IPv6, or both"
                   rule: self.size() < 2 || self[0] != self[1]
               ipFamilyPolicy:
-                description: How many families of addresses Services have.
+                description: |-
+                  Whether the cluster's Services have addresses of one family or of both. Default: SingleStack.
+                  SingleStack: One.
+                  PreferDualStack: Both where the Kubernetes cluster has both.
+                  RequireDualStack: Both.
                 enum:
                 - SingleStack
                 - PreferDualStack
@@ -715,13 +736,13 @@ spec:
                     A span of time that comes again and again, in which members that work may be
                     restarted.
                   properties:
-                    durationMinutes:
+                    durationSeconds:
                       description: |-
-                        Minutes for which it stays open. A member takes about half a minute to restart; what is not done when the window closes
-                        follows in the next one.
+                        Seconds for which it stays open: ten minutes to a week. A member takes about half a minute to restart; what is not done when
+                        the window closes follows in the next one.
                       format: int64
-                      maximum: 10080.0
-                      minimum: 10.0
+                      maximum: 604800.0
+                      minimum: 600.0
                       type: integer
                     schedule:
                       description: "When it opens, as five cron fields: minute, hour, day of month, month, day of week."
@@ -742,7 +763,7 @@ spec:
                       minLength: 1
                       type: string
                   required:
-                  - durationMinutes
+                  - durationSeconds
                   - schedule
                   type: object
                 maxItems: 8
@@ -1013,7 +1034,10 @@ spec:
                 nullable: true
                 properties:
                   autoCompactionMode:
-                    description: How old revisions are compacted.
+                    description: |-
+                      How old revisions are compacted.
+                      Periodic: Keep the revisions of a span of time.
+                      Revision: Keep a number of revisions.
                     enum:
                     - Periodic
                     - Revision
@@ -1054,6 +1078,16 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  metrics:
+                    description: |-
+                      How much members measure. Default: Basic.
+                      Basic: What the chart's alerts and dashboards need.
+                      Extensive: How long each kind of request takes, too: `grpc_server_handling_seconds`.
+                    enum:
+                    - Basic
+                    - Extensive
+                    nullable: true
+                    type: string
                   quotaBackendBytes:
                     description: >-
                       Size of the data in bytes at which writes are refused with a NOSPACE alarm.
@@ -1081,7 +1115,9 @@ spec:
                   rule: "!has(self.heartbeatIntervalMilliseconds) || self.heartbeatIntervalMilliseconds * 5 <= (has(self.electionTimeoutMilliseconds) ? self.electionTimeoutMilliseconds : 1000)"
               paused:
                 default: false
-                description: Stops the operator from changing anything; status is still kept up to date.
+                description: |-
+                  Stops the operator from changing anything; status is still kept up to date.
+                  Default: false.
                 type: boolean
               podMetadata:
                 description: >-
@@ -1255,13 +1291,16 @@ spec:
                 description: |-
                   Seconds after which a member whose node is gone is replaced, with a blank volume elsewhere, while quorum holds; 0 is
                   never. What counts is a pod that cannot be scheduled, or that Kubernetes and the operator both find down.
+                  Default: 600.
                 format: int64
                 maximum: 604800.0
                 minimum: 0.0
                 type: integer
               replicas:
                 default: 3
-                description: "Number of members: 1, 3, 5 or 7."
+                description: |-
+                  Number of members: 1, 3, 5 or 7.
+                  Default: 3.
                 format: int32
                 maximum: 7.0
                 minimum: 1.0
@@ -2456,6 +2495,7 @@ spec:
                       Size of each volume, for example `8Gi`. At least `1Gi`, since the log alone takes some hundred megabytes. Volumes grow
                       where the storage class allows it, and never shrink: a lower size takes back one that the class refused, and leaves
                       larger volumes as they are.
+                      Default: 8Gi.
                     maxLength: 32
                     minLength: 1
                     pattern: ^[0-9]+(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
@@ -2487,7 +2527,8 @@ spec:
                   issuerRef:
                     description: |-
                       cert-manager does, by this issuer. The operator asks it for the certificates of members, applications and itself, and
-                      goes on to sign those that members show to each other: a peer is more than root.
+                      goes on to sign those that members show to each other: a peer is more than root. Members let in every client with a
+                      certificate of this issuer, so let it sign for this cluster alone.
                     nullable: true
                     properties:
                       group:
@@ -2579,7 +2620,13 @@ spec:
                     its own
                   rule: has(self.provided) != has(self.issuerRef)
               updatePolicy:
-                description: Whether members follow an upgrade of the operator.
+                description: |-
+                  Whether running members follow when a newer operator has another image for them, or sets something else in their pods.
+                  Default: Manual.
+                  Manual: They go on as they are until the spec asks for something else of their pods; the condition UpdateAvailable
+                  tells what waits.
+                  Automatic: They are restarted one at a time as soon as the operator would make their pods differently. Clusters are updated
+                  one after the other; where the operator serves chosen namespaces, one in each of them.
                 enum:
                 - Manual
                 - Automatic
@@ -2725,7 +2772,11 @@ spec:
                   description: One member, as last observed.
                   properties:
                     healthy:
-                      description: True, False, or Unknown if it cannot be reached.
+                      description: |-
+                        True, False, or Unknown if it cannot be reached.
+                        True: It answered and knows a leader.
+                        False: It answered and reports an error, or is not running.
+                        Unknown: It cannot be reached.
                       enum:
                       - "True"
                       - "False"
@@ -2742,7 +2793,14 @@ spec:
                       description: Name of the member and of its pod.
                       type: string
                     role:
-                      description: Leader, Follower or Learner; Unknown if it cannot be reached.
+                      description: |-
+                        Leader, Follower or Learner; Unknown if it cannot be reached.
+                        Leader: Leads.
+                        Follower: Votes and follows.
+                        Learner: Follows without a vote.
+                        Joining: Not in the cluster yet.
+                        Hibernated: Does not run, since the cluster hibernates or is only waking.
+                        Unknown: Cannot be reached.
                       enum:
                       - Leader
                       - Follower
@@ -2816,7 +2874,18 @@ spec:
                     format: date-time
                     type: string
                   type:
-                    description: What kind of work.
+                    description: |-
+                      What kind of work.
+                      Bootstrap: The first member is being created, or the others are joining it for the first time.
+                      Restore: The first member's volume is being filled from a backup.
+                      ScaleUp: Members are being added.
+                      ScaleDown: Members are being removed.
+                      Replace: A broken member is being replaced under the same ordinal.
+                      Roll: Pods are being restarted one at a time because their template changed.
+                      Hibernate: All pods are being stopped, and their volumes kept.
+                      Wake: All pods are being started again.
+                      RecoverQuorum: One member goes on alone with its data, since the quorum is lost for good.
+                      Adopt: The members take the place of those of another cluster, one at a time.
                     enum:
                     - Bootstrap
                     - Restore
@@ -2835,7 +2904,9 @@ spec:
                 - type
                 type: object
               ready:
-                description: Healthy voters of wished-for members, such as `2/3`.
+                description: >-
+                  How many voters are healthy, and how many members the spec asks for, such as
+                  `2/3`.
                 nullable: true
                 type: string
               readyReplicas:

@@ -75,7 +75,11 @@ spec:
                 type: object
               compression:
                 default: None
-                description: How the stored object is compressed.
+                description: |-
+                  How the stored object is compressed.
+                  None: As it is: `etcdutl` reads the object directly.
+                  Zstd: Zstandard.
+                  Default: None.
                 enum:
                 - None
                 - Zstd
@@ -85,6 +89,9 @@ spec:
                 description: |-
                   What happens to the stored object when this object is deleted. A schedule's retention deletes both, whatever
                   this says.
+                  Retain: Data stays until a human deletes it.
+                  Delete: Data goes with the object.
+                  Default: Retain.
                 enum:
                 - Retain
                 - Delete
@@ -443,9 +450,9 @@ spec:
                         type: string
                       forcePathStyle:
                         default: true
-                        description: >-
-                          Address the bucket as a path instead of a host name; most servers other than
-                          AWS want this.
+                        description: |-
+                          Address the bucket as a path instead of a host name; most servers other than AWS want this.
+                          Default: true.
                         type: boolean
                       insecure:
                         description: "Allows an `http://` endpoint: everything, a session token included, crosses the network in clear."
@@ -458,7 +465,9 @@ spec:
                         type: string
                       region:
                         default: us-east-1
-                        description: Region of the bucket.
+                        description: |-
+                          Region of the bucket.
+                          Default: us-east-1.
                         maxLength: 63
                         minLength: 1
                         type: string
@@ -479,6 +488,7 @@ spec:
                 description: |-
                   Seconds that the backup may wait to begin, and then that all its attempts together may take. After that it is given
                   up.
+                  Default: 3600.
                 format: int64
                 maximum: 86400.0
                 minimum: 30.0
@@ -741,7 +751,12 @@ spec:
                 nullable: true
                 type: integer
               phase:
-                description: Where a backup stands; derived from its conditions, for the table.
+                description: |-
+                  Pending, Running, Succeeded or Failed.
+                  Pending: Not begun; the message says what it waits for.
+                  Running: The Job runs.
+                  Succeeded: Stored and read back.
+                  Failed: Given up; the message says why.
                 enum:
                 - Pending
                 - Running

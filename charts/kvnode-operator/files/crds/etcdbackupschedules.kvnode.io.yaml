@@ -68,7 +68,11 @@ spec:
                 type: object
               compression:
                 default: None
-                description: How stored objects are compressed.
+                description: |-
+                  How stored objects are compressed.
+                  None: As it is: `etcdutl` reads the object directly.
+                  Zstd: Zstandard.
+                  Default: None.
                 enum:
                 - None
                 - Zstd
@@ -78,13 +82,18 @@ spec:
                 description: |-
                   What happens to a stored object when its EtcdBackup is deleted by anything but this schedule's retention, which
                   always deletes both. New backups get the value.
+                  Retain: Data stays until a human deletes it.
+                  Delete: Data goes with the object.
+                  Default: Retain.
                 enum:
                 - Retain
                 - Delete
                 type: string
               failedHistoryLimit:
                 default: 3
-                description: How many failed backups to keep for inspection.
+                description: |-
+                  How many failed backups to keep for inspection.
+                  Default: 3.
                 format: int32
                 maximum: 100.0
                 minimum: 1.0
@@ -254,7 +263,9 @@ spec:
                 properties:
                   keepLast:
                     default: 7
-                    description: Number of successful backups to keep.
+                    description: |-
+                      Number of successful backups to keep.
+                      Default: 7.
                     format: int32
                     maximum: 1000.0
                     minimum: 1.0
@@ -280,9 +291,9 @@ spec:
                 type: string
               startingDeadlineSeconds:
                 default: 3600
-                description: >-
-                  Seconds after its time at which a missed backup is skipped rather than made
-                  late.
+                description: |-
+                  Seconds after its time at which a missed backup is skipped rather than made late.
+                  Default: 3600.
                 format: int64
                 maximum: 604800.0
                 minimum: 10.0
@@ -479,9 +490,9 @@ spec:
                         type: string
                       forcePathStyle:
                         default: true
-                        description: >-
-                          Address the bucket as a path instead of a host name; most servers other than
-                          AWS want this.
+                        description: |-
+                          Address the bucket as a path instead of a host name; most servers other than AWS want this.
+                          Default: true.
                         type: boolean
                       insecure:
                         description: "Allows an `http://` endpoint: everything, a session token included, crosses the network in clear."
@@ -494,7 +505,9 @@ spec:
                         type: string
                       region:
                         default: us-east-1
-                        description: Region of the bucket.
+                        description: |-
+                          Region of the bucket.
+                          Default: us-east-1.
                         maxLength: 63
                         minLength: 1
                         type: string
@@ -512,11 +525,15 @@ spec:
                   rule: "(has(self.s3) ? 1 : 0) + (has(self.gcs) ? 1 : 0) + (has(self.azure) ? 1 : 0) + (has(self.local) ? 1 : 0) == 1"
               suspend:
                 default: false
-                description: Stops making backups; nothing is deleted.
+                description: |-
+                  Stops making backups; nothing is deleted.
+                  Default: false.
                 type: boolean
               timeZone:
                 default: UTC
-                description: Time zone of the schedule, a name of the IANA database such as `Europe/Berlin`.
+                description: |-
+                  Time zone of the schedule, a name of the IANA database such as `Europe/Berlin`.
+                  Default: UTC.
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -525,6 +542,7 @@ spec:
                 description: |-
                   Seconds that one backup may wait to begin, and then that all its attempts together may take. After that it is given
                   up.
+                  Default: 3600.
                 format: int64
                 maximum: 86400.0
                 minimum: 30.0

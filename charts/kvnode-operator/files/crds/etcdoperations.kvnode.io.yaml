@@ -45,7 +45,10 @@ spec:
             description: One-shot work on a cluster, with a record of how it went.
             properties:
               certificates:
-                description: Which certificates are issued anew.
+                description: |-
+                  RotateCertificates: what is issued anew. Default: Leaves.
+                  Leaves: Those that members, clients and the operator show.
+                  Authorities: Those, and the cluster's two authorities. It takes some minutes, in which the former authorities are trusted, too.
                 enum:
                 - Leaves
                 - Authorities
@@ -107,6 +110,7 @@ spec:
                 description: |-
                   Seconds that an operation may wait to begin, and then that it may take, before it is given up. The time until a
                   maintenance window opens does not count. A RecoverQuorum that was confirmed is not given up.
+                  Default: 1800.
                 format: int64
                 maximum: 86400.0
                 minimum: 10.0
@@ -119,7 +123,16 @@ spec:
                 nullable: true
                 type: integer
               type:
-                description: What to do.
+                description: |-
+                  What to do.
+                  Defragment: Gives unused space back on every member, followers first, leader last.
+                  MoveLeader: Hands leadership to another member.
+                  Restart: Restarts every member, one at a time, leader last.
+                  Compact: Forgets the history of all keys up to a revision.
+                  ReplaceMember: Removes one member, keeps its volume, and lets another one join in its place.
+                  RotateCertificates: Issues certificates anew.
+                  RecoverQuorum: Lets the cluster go on with the data of one member, when too many of the others are lost for good. What only those
+                  had is lost. It waits until you confirm what its status says.
                 enum:
                 - Defragment
                 - MoveLeader
@@ -330,7 +343,12 @@ spec:
                 nullable: true
                 type: integer
               phase:
-                description: Where an operation stands; derived from its conditions, for the table.
+                description: |-
+                  Pending, Running, Succeeded or Failed.
+                  Pending: Not begun; the message says what it waits for.
+                  Running: Under way.
+                  Succeeded: Done.
+                  Failed: Given up; the message says why.
                 enum:
                 - Pending
                 - Running

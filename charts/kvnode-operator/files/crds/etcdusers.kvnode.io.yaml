@@ -46,7 +46,9 @@ spec:
             properties:
               admin:
                 default: false
-                description: "Gives the user the role root: it may do everything, users and members included."
+                description: |-
+                  Gives the user the role root: it may do everything, users and members included.
+                  Default: false.
                 type: boolean
               clusterRef:
                 description: The cluster, in the same namespace.
@@ -61,7 +63,12 @@ spec:
                 type: object
               credential:
                 default: Certificate
-                description: What the user shows to the members.
+                description: |-
+                  What the user shows to the members.
+                  Certificate: A certificate that the operator issues and renews.
+                  Password: A name and a password besides a certificate, which alone opens nothing. The operator makes them.
+                  None: A certificate that comes from elsewhere, with the name of this object as its common name.
+                  Default: Certificate.
                 enum:
                 - Certificate
                 - Password
@@ -69,7 +76,14 @@ spec:
                 type: string
               layout:
                 default: Plain
-                description: The keys that the Secret has.
+                description: |-
+                  The keys that the Secret has.
+                  Plain: `ca.crt`, `tls.crt` and `tls.key`; with a password `username` and `password`; and what Service Binding looks for.
+                  Kubeadm: Two Secrets as kubeadm's provider of Cluster API reads them, if this object is called as its cluster: `<name>-etcd` with the
+                  authority, and `<name>-apiserver-etcd-client`.
+                  HyperShift: `etcd-client-ca.crt`, `etcd-client.crt` and `etcd-client.key`.
+                  Kamaji: `ca.crt` and `ca.key` of the cluster's authority, `tls.crt` and `tls.key`: what a DataStore refers to.
+                  Default: Plain.
                 enum:
                 - Plain
                 - Kubeadm
@@ -84,7 +98,11 @@ spec:
                   description: What a user may do with some keys.
                   properties:
                     access:
-                      description: Read, Write or ReadWrite.
+                      description: |-
+                        Read, Write or ReadWrite.
+                        Read: To read and watch.
+                        Write: To put and delete.
+                        ReadWrite: Both.
                       enum:
                       - Read
                       - Write
