@@ -60,8 +60,9 @@ pub fn trim<K: Kind>(object: &mut K, is_ours: impl FnOnce(&ObjectMeta) -> bool) 
     }
     // Those of a Service may be a user's wish, which is compared with what is there.
     let any = &*object as &dyn Any;
-    if !any.is::<StorageClass>() && !any.is::<Service>() {
-        object.annotations_mut().retain(|key, _| key.starts_with(OURS) && key != TOO_LARGE_ANNOTATION);
+    let is_service = any.is::<Service>();
+    if !any.is::<StorageClass>() && !is_service {
+        keep_our_annotations(object);
     }
     if K::group(&()) == EtcdCluster::group(&()) {
         if text_bytes(object) > limits::KEPT_OBJECT_BYTES {
@@ -79,6 +80,9 @@ pub fn trim<K: Kind>(object: &mut K, is_ours: impl FnOnce(&ObjectMeta) -> bool) 
     }
     // What is ours and too large is read when it is needed, as if it were a stranger's.
     let ours = is_ours(object.meta()) && text_bytes(object) <= limits::KEPT_OBJECT_BYTES;
+    if !ours && is_service {
+        keep_our_annotations(object);
+    }
     if !ours && text_bytes(object.annotations()) > limits::KEPT_METADATA_BYTES {
         object.annotations_mut().clear();
     }
@@ -111,6 +115,10 @@ pub fn trim<K: Kind>(object: &mut K, is_ours: impl FnOnce(&ObjectMeta) -> bool) 
         // Of what has another owner a pass says only that.
         forget_spec(object);
     }
+}
+
+fn keep_our_annotations<K: Kind>(object: &mut K) {
+    object.annotations_mut().retain(|key, _| key.starts_with(OURS) && key != TOO_LARGE_ANNOTATION);
 }
 
 /// A claim may describe the volume that it wants at any length; which one it has got is all that counts later.
@@ -159,7 +167,6 @@ fn forget_spec(object: &mut dyn Any) {
         set.spec = None;
     } else if let Some(service) = object.downcast_mut::<Service>() {
         service.spec = None;
-        service.annotations_mut().retain(|key, _| key.starts_with(OURS));
     } else if let Some(budget) = object.downcast_mut::<PodDisruptionBudget>() {
         budget.spec = None;
     } else if let Some(policy) = object.downcast_mut::<NetworkPolicy>() {
