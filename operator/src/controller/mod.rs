@@ -138,7 +138,8 @@ async fn timed<C: Controller>(
         if ctx.backoff.has_failed(&key) {
             ctx.reader.stays(object.as_ref()).await?;
         }
-        pass::<C>(&ctx, &newest, object).await
+        // Boxed, or each of the three wrappers below has a copy of it on the stack.
+        Box::pin(pass::<C>(&ctx, &newest, object)).await
     };
     let done = tokio::time::timeout(limits::PASS_DEADLINE, done.instrument(span));
     let done = ctx.writer.while_leading(done).await;
