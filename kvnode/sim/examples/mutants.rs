@@ -39,6 +39,13 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     if !git().args(["add", "--force", "--detach"]).arg(&garden.copy).status()?.success() {
         return Err("git made no copy of the newest commit".into());
     }
+    // Otherwise every bug would count as noticed.
+    if !garden.build()? {
+        return Err("the newest commit does not compile".into());
+    }
+    if let Some(what) = garden.run()? {
+        return Err(format!("the seeds fail before any bug is planted: {what}").into());
+    }
     println!("{:>5} {:>5}  {:<80} NOTICED BY", "BUILD", "RUN", "BUG");
     let mut survivors = 0;
     for mutant in &mutants {
