@@ -7,6 +7,7 @@
 //! lost its lease while a write was on its way. The budget alone bounds the search.
 
 use std::collections::{HashSet, VecDeque};
+use std::io::{Write, stderr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use operator_plan::Plan;
@@ -18,6 +19,8 @@ use crate::world::{Cut, World, plan, spec};
 struct Budget {
     crashes: u8,
     wipes: u8,
+    /// Wipes that may also take the last copy.
+    losses: u8,
     cuts: u8,
     stale: u8,
     set_backs: u8,
@@ -40,6 +43,8 @@ enum Event {
     Crash(u32),
     /// A volume is emptied under its pod, and the process starts again.
     Wipe(u32),
+    /// The same, whatever is left then.
+    Loss(u32),
     /// A volume is set back to the oldest copy of itself under its pod, and the process starts again.
     SetBack(u32),
     /// A volume becomes a copy of the next member's disk under its pod, and the process starts again. So there is a case in which
@@ -62,7 +67,7 @@ impl State {
     }
 
     fn events(&self) -> Vec<Event> {
-        let Budget { crashes, wipes, cuts: _, stale, set_backs, copies } = self.budget;
+        let Budget { crashes, wipes, losses, cuts: _, stale, set_backs, copies } = self.budget;
         let mut events = vec![Event::Tick, Event::Pass];
         match &self.world.late {
             Some(_) => events.push(Event::ActLate),
@@ -75,6 +80,9 @@ impl State {
             }
             if wipes > 0 && may_be_emptied(&self.world, ordinal) {
                 events.push(Event::Wipe(ordinal));
+            }
+            if losses > 0 {
+                events.push(Event::Loss(ordinal));
             }
             let has_copy = self.world.volumes.get(&ordinal).is_some_and(|volume| volume.copy.is_some());
             if set_backs > 0 && has_copy && may_be_emptied(&self.world, ordinal) {
@@ -118,6 +126,10 @@ impl State {
                 next.budget.wipes -= 1;
                 next.world.wipe_in_place(ordinal);
             }
+            Event::Loss(ordinal) => {
+                next.budget.losses -= 1;
+                next.world.wipe_in_place(ordinal);
+            }
             Event::SetBack(ordinal) => {
                 next.budget.set_backs -= 1;
                 next.world.set_back(ordinal);
@@ -134,11 +146,10 @@ impl State {
 }
 
 /// The data of the last intact quorum is what no operator can bring back; anything else may go, also the first volume
-/// before a client was served. The only disk of a cluster of one may go at any time: what was on it must not be created again.
+/// before a client was served.
 fn may_be_emptied(world: &World, ordinal: u32) -> bool {
     let voters = world.voters().len();
-    let is_alone = world.cluster.spec.replicas == 1;
-    is_alone || world.creations == 0 || world.intact_without(ordinal) > voters / 2
+    world.creations == 0 || world.intact_without(ordinal) > voters / 2
 }
 
 /// How a search ended.
@@ -197,12 +208,15 @@ fn trace(path: &[(usize, Event)], mut at: usize) -> Vec<Event> {
     events
 }
 
+const CALM: Budget = Budget { crashes: 0, wipes: 0, losses: 0, cuts: 0, stale: 0, set_backs: 0, copies: 0 };
+
 /// What the operator and its members promise to bear, in any order.
-const PROMISED: [(i32, Budget); 4] = [
-    (1, Budget { crashes: 2, wipes: 1, cuts: 1, stale: 1, set_backs: 0, copies: 0 }),
-    (3, Budget { crashes: 2, wipes: 1, cuts: 1, stale: 1, set_backs: 0, copies: 0 }),
-    (3, Budget { crashes: 1, wipes: 0, cuts: 0, stale: 0, set_backs: 1, copies: 0 }),
-    (3, Budget { crashes: 1, wipes: 0, cuts: 0, stale: 0, set_backs: 0, copies: 1 }),
+const PROMISED: [(i32, Budget); 5] = [
+    (1, Budget { crashes: 2, losses: 1, cuts: 1, stale: 1, ..CALM }),
+    (3, Budget { crashes: 2, wipes: 1, cuts: 1, stale: 1, ..CALM }),
+    (3, Budget { crashes: 1, set_backs: 1, ..CALM }),
+    (3, Budget { crashes: 1, copies: 1, ..CALM }),
+    (3, Budget { losses: 3, ..CALM }),
 ];
 
 #[test]
@@ -212,7 +226,8 @@ fn no_order_of_events_creates_a_cluster_twice_or_takes_a_forbidden_step() {
         if let Some((events, said)) = found.violation {
             panic!("{said}\nafter {events:?}");
         }
-        eprintln!("{replicas} members, {budget:?}: all {} states", found.states);
+        // What a test that passes prints is not shown, and these figures say how much is proven.
+        writeln!(stderr(), "{replicas} members, {budget:?}: all {} states", found.states).unwrap();
     }
 }
 

@@ -46,9 +46,13 @@
 //! | maintenance takes one member at a time | `operations.rs` |
 //! | a learner on which an image is tried gets no vote with it | `canary.rs` |
 //! | certificates are replaced without a moment of distrust | `certificates.rs`, `trust.rs` |
-//! | no flag for emergencies stays in the pods | `updates.rs` |
+//! | certificates are checked before they are mounted | `certificates.rs` |
+//! | no flag for emergencies stays in the pods, and a recovery happens once | `updates.rs`, `recovery.rs` |
+//! | what a former cluster of the name left is never taken for this one's | `testdata/blocked.txt` |
+//! | every value that is accepted can be taken back | `taken_back.rs` |
 //! | members have the same data | `kvnode-storage`, `kvnode-member` |
 //! | a backup is whole, is not written over, and is refused where it does not fit | the operator's Jobs |
+//! | the answer of a store that could mean two things is a failure | the operator's `store` |
 //! | a broken cluster holds up no other | the operator's controllers |
 //! | a newer operator changes no pod unasked | `updates.rs` |
 
@@ -313,9 +317,9 @@ fn a_record_that_was_written_blindly_would_be_noticed() {
     play(world, ["former-leader-looks", "passes 9", "former-leader-writes"]);
 }
 
-/// The random cases of each run: less than a minute of a core. A case is made from its number alone, so they are the same on
+/// The random cases of each run: some minutes of a core. A case is made from its number alone, so they are the same on
 /// every machine.
-const CASES: Range<u64> = 0..3_000;
+const CASES: Range<u64> = 0..10_000;
 
 /// `CASES=10000..30000` plays others, and `CASES=4711` a single one.
 fn cases() -> Range<u64> {
