@@ -27,7 +27,8 @@ pub const TICKET_GIVEN_ANNOTATION: &str = "kvnode.io/ticket-given-at";
 pub const MEMBERS_ANNOTATION: &str = "kvnode.io/members";
 /// Pod template annotation with the hash of what was rendered, compared to find pods that need a restart.
 pub const TEMPLATE_HASH_ANNOTATION: &str = "kvnode.io/template-hash";
-/// Annotation on a StatefulSet: the pod template as it was rendered, kept when a newer operator would make another one.
+/// Annotation on a StatefulSet: the pod template as it was rendered, kept when a newer operator would make another one. The
+/// members' Service has a copy, in case the StatefulSet is deleted.
 pub const TEMPLATE_ANNOTATION: &str = "kvnode.io/template";
 /// Annotation on a StatefulSet whose members were put to sleep: how many pods it runs when they are awake. It is there until
 /// they are back.

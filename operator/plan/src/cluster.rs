@@ -306,7 +306,7 @@ fn objects(
         claim_owners: volumes::owners(facts),
         certificates: certificates.issue,
         requested: requested(facts),
-        peer_service: peer_service(cluster),
+        peer_service: peer_service(cluster, facts.observed.remembered()),
         client_service: client_service(cluster),
         metrics_service: metrics_service(cluster),
         pod_disruption_budget: budget,

@@ -75,9 +75,9 @@ impl Held<'_> {
 
 /// What members are made from now, and what they are to be made from later.
 pub fn template<'a>(facts: &Facts<'a>) -> (MemberTemplate, Option<Held<'a>>) {
-    let existing = facts.observed.stateful_set.as_ref();
-    let wanted = member_template(facts.cluster, existing, facts.observed.update_ahead.as_deref());
-    let Some(former) = existing.and_then(|existing| wanted.former(facts.cluster, existing)) else {
+    let remembered = facts.observed.remembered();
+    let wanted = member_template(facts.cluster, remembered, facts.observed.update_ahead.as_deref());
+    let Some(former) = wanted.former(facts.cluster, remembered) else {
         return (wanted, None);
     };
     match hold(facts, &former, &wanted) {

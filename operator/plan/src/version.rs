@@ -49,7 +49,7 @@ pub enum Kept {
 pub(crate) fn settle(cluster: &mut ValidatedCluster, observed: &Observed) {
     let members = of_members(observed);
     let Some(kept) = kept(cluster, observed, members) else { return };
-    let remembered = observed.stateful_set.as_ref().and_then(remembered_image);
+    let remembered = observed.remembered().and_then(remembered_image);
     match (remembered.or_else(|| observed.settings.image_of(members?).cloned()), kept) {
         (Some(image), kept) => (cluster.image, cluster.kept) = (image, Some(kept)),
         (None, Kept::Refused(why)) => cluster.mode = Mode::Invalid(why),

@@ -202,7 +202,8 @@ async fn everything_of_a_cluster_is_written_once_and_then_nothing_is() {
     }
     for (object, times) in [
         ("PATCH statefulsets/core", 1),
-        ("PATCH services/core-peers", 1),
+        // Once more for its copy of what the StatefulSet remembers.
+        ("PATCH services/core-peers", 2),
         ("PATCH services/core-client", 1),
         ("PATCH services/core-metrics", 1),
         ("PATCH poddisruptionbudgets/core", 1),

@@ -187,6 +187,15 @@ pub struct Observed {
     pub update_ahead: Option<String>,
     /// Names and addresses of the load balancer of the client Service, if it has one.
     pub load_balancer: Vec<String>,
+    /// The copy of [`StatefulSetView::remembered`] that the members' Service holds.
+    pub remembered_copy: Option<String>,
     /// What failed lately.
     pub failures: Failures,
+}
+
+impl Observed {
+    /// What the StatefulSet remembers of the members' template, or did remember before it was deleted.
+    pub fn remembered(&self) -> Option<&str> {
+        self.stateful_set.as_ref().map_or(&self.remembered_copy, |set| &set.remembered).as_deref()
+    }
 }

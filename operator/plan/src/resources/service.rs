@@ -1,7 +1,7 @@
 //! The Services: one that names the members, one that clients use, and one by which metrics are found.
 
 use crds::cluster::ExtraMetadata;
-use crds::names::{CLIENT_PORT, METRICS_PORT, PEER_PORT};
+use crds::names::{CLIENT_PORT, METRICS_PORT, PEER_PORT, TEMPLATE_ANNOTATION};
 use crds::service::{ExternalTrafficPolicy, IpFamily, ServiceType};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -16,10 +16,12 @@ const TLS: &str = "tls";
 const HTTP: &str = "http";
 
 /// Headless Service that gives each member its DNS name. It publishes members that are not ready: they have
-/// to find each other to become ready.
-pub fn peer_service(cluster: &ValidatedCluster) -> Service {
+/// to find each other to become ready. It holds a copy of the template that the StatefulSet has `remembered`.
+pub fn peer_service(cluster: &ValidatedCluster, remembered: Option<&str>) -> Service {
+    let mut metadata = metadata(cluster, cluster.names.peer_service(), Component::Member);
+    metadata.annotations = remembered.map(|text| texts([(TEMPLATE_ANNOTATION, text)]));
     Service {
-        metadata: metadata(cluster, cluster.names.peer_service(), Component::Member),
+        metadata,
         spec: Some(ServiceSpec {
             ports: Some(vec![
                 port("client", CLIENT_PORT, TLS),

@@ -3,7 +3,10 @@
 //! A newer operator renders another template: another default image, other flags. Members must not be restarted by
 //! that, and a pod that is made anew meanwhile must not get flags that its image does not know. So the StatefulSet
 //! remembers the template as it was rendered, beside a digest of what the cluster's author asked for, and the operator
-//! goes on with it until something else is asked for or `spec.updatePolicy` says to follow. Never: read from status.
+//! goes on with it until something else is asked for or `spec.updatePolicy` says to follow. The members' Service holds a copy, for a
+//! StatefulSet that is deleted and made anew ([`Observed::remembered`](crate::observed::Observed::remembered)).
+//!
+//! Never: read from status.
 
 use crds::cluster::{EtcdClusterSpec, UpdatePolicy};
 use crds::names::{RESTARTED_AT_ANNOTATION, TEMPLATE_HASH_ANNOTATION};
@@ -14,7 +17,6 @@ use sha2::{Digest, Sha256};
 
 use super::statefulset::{MEMBER_CONTAINER, render};
 use crate::limits;
-use crate::observed::StatefulSetView;
 use crate::validate::ValidatedCluster;
 
 /// What the StatefulSet remembers.
@@ -35,17 +37,17 @@ struct Remembered {
 impl Remembered {
     /// What this operator would render. A version that the members do not get yet is asked for once it can be had: until then
     /// it brings no other template either.
-    fn new(cluster: &ValidatedCluster, existing: Option<&StatefulSetView>) -> Self {
+    fn new(cluster: &ValidatedCluster, record: Option<&str>) -> Self {
         let version = match cluster.kept {
-            Some(_) => existing.and_then(Self::of).and_then(|former| former.version),
+            Some(_) => record.and_then(Self::of).and_then(|former| former.version),
             None => cluster.spec.version.clone(),
         };
         let template = render(cluster);
         Self { asked: asked(&cluster.spec), version, hash: digest(&template), template }
     }
 
-    fn of(existing: &StatefulSetView) -> Option<Self> {
-        serde_json::from_str(existing.remembered.as_ref()?).ok()
+    fn of(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok()
     }
 }
 
@@ -98,13 +100,12 @@ impl MemberTemplate {
         Self { template: other.template.clone(), ..self.clone() }
     }
 
-    /// The one that the StatefulSet remembers, if that is another one.
-    pub fn former(&self, cluster: &ValidatedCluster, existing: &StatefulSetView) -> Option<Self> {
-        let text = existing.remembered.as_ref().filter(|text| self.remember.as_ref() != Some(*text))?;
-        let remembered = Remembered::of(existing)?;
-        let template = hashed(cluster, remembered);
+    /// The one that is remembered, if that is another one.
+    pub fn former(&self, cluster: &ValidatedCluster, record: Option<&str>) -> Option<Self> {
+        let text = record.filter(|text| self.remember.as_deref() != Some(*text))?;
+        let template = hashed(cluster, Remembered::of(text)?);
         let update = Update { from: image(&template), to: self.image(), after: None };
-        let former = Self { template, remember: Some(text.clone()), update: Some(update) };
+        let former = Self { template, remember: Some(text.to_owned()), update: Some(update) };
         (former.hash() != self.hash()).then_some(former)
     }
 }
@@ -113,13 +114,13 @@ impl MemberTemplate {
 /// that of this one begins.
 pub fn member_template(
     cluster: &ValidatedCluster,
-    existing: Option<&StatefulSetView>,
+    record: Option<&str>,
     ahead: Option<&str>,
 ) -> MemberTemplate {
-    let fresh = Remembered::new(cluster, existing);
+    let fresh = Remembered::new(cluster, record);
     let automatic = cluster.spec.update_policy == Some(UpdatePolicy::Automatic);
     let text = serde_json::to_string(&fresh).unwrap_or_default();
-    let (chosen, text, update) = match differs(existing, &fresh, &text) {
+    let (chosen, text, update) = match differs(record, &fresh, &text) {
         Some(remembered) if !automatic || ahead.is_some() => {
             let (from, to) = (image(&remembered.template), image(&fresh.template));
             let after = ahead.filter(|_| automatic).map(str::to_owned);
@@ -132,22 +133,21 @@ pub fn member_template(
     MemberTemplate { template: hashed(cluster, chosen), remember, update }
 }
 
-/// The image of the members that a StatefulSet remembers.
-pub(crate) fn remembered_image(existing: &StatefulSetView) -> Option<String> {
-    Some(image(&Remembered::of(existing)?.template))
+/// The image of the members that is remembered.
+pub(crate) fn remembered_image(record: &str) -> Option<String> {
+    Some(image(&Remembered::of(record)?.template))
 }
 
 /// True if the cluster follows the operator by itself, and what it follows it to differs from what its pods are made from.
-pub fn is_update_due(cluster: &ValidatedCluster, existing: Option<&StatefulSetView>) -> bool {
-    let fresh = Remembered::new(cluster, existing);
+pub fn is_update_due(cluster: &ValidatedCluster, record: Option<&str>) -> bool {
+    let fresh = Remembered::new(cluster, record);
     let text = serde_json::to_string(&fresh).unwrap_or_default();
-    cluster.spec.update_policy == Some(UpdatePolicy::Automatic) && differs(existing, &fresh, &text).is_some()
+    cluster.spec.update_policy == Some(UpdatePolicy::Automatic) && differs(record, &fresh, &text).is_some()
 }
 
-/// What the StatefulSet remembers, if the same was asked for and it is another template. `text` is that of `fresh`.
-fn differs(existing: Option<&StatefulSetView>, fresh: &Remembered, text: &str) -> Option<Remembered> {
-    let existing = existing.filter(|existing| existing.remembered.as_deref() != Some(text))?;
-    let remembered = Remembered::of(existing)?;
+/// What is remembered, if the same was asked for and it is another template. `text` is that of `fresh`.
+fn differs(record: Option<&str>, fresh: &Remembered, text: &str) -> Option<Remembered> {
+    let remembered = Remembered::of(record.filter(|record| *record != text)?)?;
     let is_asked_for = remembered.asked == fresh.asked && remembered.version == fresh.version;
     (is_asked_for && remembered.hash != fresh.hash).then_some(remembered)
 }

@@ -1,9 +1,13 @@
-//! Members that speak a version of the contract which this operator does not know: they are told of and left alone.
+//! What members decide against the operator. Those that speak a version of the contract which this operator does not know are
+//! told of and left alone. One that is let create a cluster which exists does not.
 
 use crds::conditions::{ConditionType, find};
+use kvnode_contract::{Ticket, TicketKind, bootstrap_member_id};
+use operator_plan::identity::IdentityRecord;
+use operator_plan::ids::Ordinal;
 use operator_plan::{Plan, Waiting};
 
-use crate::world::{World, plan, spec};
+use crate::world::{UID, World, plan, spec};
 
 const KNOWN: &str = "kvnode:known";
 const UNKNOWN: &str = "kvnode:unknown";
@@ -61,4 +65,26 @@ fn members_whose_contract_is_unknown_stay_until_they_have_another_image() {
     assert_eq!(run(&mut world).waiting, None);
     assert_eq!(images(&world), ["kvnode:other"; 3]);
     assert!(world.has_quorum() && world.members != before, "the blank one was replaced");
+}
+
+/// The record was set back to a copy of the time before the creation, and the operator does not reach the members that serve.
+#[test]
+fn a_blank_seed_asks_its_siblings_before_it_creates_the_cluster() {
+    let mut world = new_world();
+    run(&mut world);
+    world.wipe_in_place(0);
+    world.identity = Some((IdentityRecord::begun(UID), 1));
+    let id = bootstrap_member_id(&[world.names().peer_url(0)], UID);
+    let seed = world.pods.get_mut(&0).unwrap();
+    seed.ticket = Some(Ticket::new(UID, seed.nonce.clone(), id, TicketKind::Create));
+    (0..3).for_each(|_| world.tick());
+    assert_eq!(world.volumes[&0].founded, None);
+
+    let mut observed = world.observe();
+    observed.answers.retain(|ordinal, _| *ordinal == Ordinal(0));
+    let waiting = plan(&observed).waiting.unwrap().to_string();
+    assert!(waiting.contains("another pod has data of it already"), "{waiting}");
+
+    assert_eq!(run(&mut world).waiting, None);
+    assert_eq!((world.creations, world.voters().len()), (1, 3));
 }

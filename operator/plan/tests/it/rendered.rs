@@ -26,7 +26,8 @@ fn compare(name: &str, object: &impl Serialize) {
 }
 
 fn set_of(cluster: &ValidatedCluster, existing: Option<&StatefulSetView>) -> StatefulSet {
-    let members = resources::member_template(cluster, existing, None);
+    let members =
+        resources::member_template(cluster, existing.and_then(|set| set.remembered.as_deref()), None);
     let replicas = cluster.replicas;
     let input = StatefulSetInput { replicas, may_hold_data: 1, existing, members: &members };
     resources::stateful_set(cluster, &input)
@@ -124,7 +125,7 @@ fn services_budget_and_network_policy() {
     let world = World::new(spec(3));
     let cluster = validate(&world.cluster, &settings()).unwrap();
     compare("network-policy.yaml", &resources::network_policy(&cluster, None));
-    compare("peer-service.yaml", &resources::peer_service(&cluster));
+    compare("peer-service.yaml", &resources::peer_service(&cluster, None));
     compare("client-service.yaml", &resources::client_service(&cluster));
     compare("metrics-service.yaml", &resources::metrics_service(&cluster));
     compare("pod-disruption-budget.yaml", &resources::pod_disruption_budget(&cluster, 3));

@@ -2,7 +2,7 @@
 
 use crds::cluster::{ClusterTls, UpdatePolicy};
 use crds::conditions::{ConditionType, find};
-use operator_plan::observed::{Observed, Settings};
+use operator_plan::observed::{Observed, Settings, StatefulSetView};
 use operator_plan::resources::{MemberTemplate, is_update_due, member_template};
 use operator_plan::validate::validate;
 use operator_plan::version::Version;
@@ -28,7 +28,7 @@ fn newer() -> Settings {
 
 fn template(world: &World, settings: &Settings) -> MemberTemplate {
     let cluster = validate(&world.cluster, settings).unwrap();
-    member_template(&cluster, world.set.as_ref(), None)
+    member_template(&cluster, world.observe().remembered(), None)
 }
 
 fn seen_by(world: &World, settings: Settings) -> Observed {
@@ -55,6 +55,19 @@ fn a_newer_operator_leaves_pods_as_they_are_and_says_what_waits() {
     let mut forgetful = world.clone();
     forgetful.cluster.status = None;
     assert_eq!(template(&forgetful, &newer()).template, before.template);
+}
+
+#[test]
+fn a_newer_operator_makes_a_deleted_stateful_set_as_it_was() {
+    for deletion in ["orphan-pods", "delete-set"] {
+        let mut world = at_rest();
+        let before = world.set.clone().unwrap();
+        world.command(deletion);
+        let plan = plan(&seen_by(&world, newer()));
+        let made = StatefulSetView::from_object(&plan.objects.unwrap().stateful_set.unwrap());
+        assert_eq!((made.template_hash, made.remembered), (before.template_hash, before.remembered));
+        assert_eq!(plan.report.status.image.as_deref(), Some("kvnode:test"), "{deletion}");
+    }
 }
 
 #[test]
@@ -91,7 +104,7 @@ fn clusters_that_follow_by_themselves_are_updated_one_at_a_time() {
     let mut world = at_rest();
     world.cluster.spec.update_policy = Some(UpdatePolicy::Automatic);
     let due = |world: &World, settings: &Settings| {
-        is_update_due(&validate(&world.cluster, settings).unwrap(), world.set.as_ref())
+        is_update_due(&validate(&world.cluster, settings).unwrap(), world.observe().remembered())
     };
     assert!(due(&world, &newer()) && !due(&world, &settings()));
     let queued = Observed { update_ahead: Some("db/other".into()), ..seen_by(&world, newer()) };

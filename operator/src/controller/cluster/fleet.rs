@@ -103,7 +103,7 @@ impl Standing {
         let set = observed.stateful_set.as_ref();
         let due = || {
             let cluster = planned(observed);
-            !matches!(cluster.mode, Mode::Invalid(_)) && is_update_due(&cluster, set)
+            !matches!(cluster.mode, Mode::Invalid(_)) && is_update_due(&cluster, observed.remembered())
         };
         let made = |set: &StatefulSetView| {
             observed.pods.iter().filter(|pod| pod.ready && pod.template_hash == set.template_hash).count()

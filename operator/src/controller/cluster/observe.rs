@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use crds::EtcdCluster;
 use crds::cert_manager::Certificate;
-use crds::names::ClusterNames;
+use crds::names::{ClusterNames, TEMPLATE_ANNOTATION};
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::{Resource, ResourceExt};
 use operator_plan::Reading;
@@ -78,15 +79,10 @@ pub async fn look(
     let namespace_terminating = finalizer::goes_with_namespace(ctx, cluster.as_ref()).await;
     let (set, pods) = (children.stateful_set.as_deref(), children.pods.iter().map(AsRef::as_ref));
     let refusal = refused::of_set(&ctx.reader, set, pods).await;
-    let restore_job = match children.restore_job.as_deref() {
-        Some(job) => {
-            let view = JobView::from_objects(job, &children.restore_pods(&names));
-            Some(refused::of_job(&ctx.reader, job, view).await)
-        }
-        None => None,
-    };
+    let restore_job = restore_job(ctx, &children, &names).await;
     let heard = answers.heard(&targets, tls.as_ref(), &former);
     let root_password = authentication::answer(ctx, &children, &heard).await;
+    let service = |name: &str| own_service(ctx, cluster, name);
     let mut observed = Observed {
         now: Timestamp::now(),
         settings: ctx.settings.clone(),
@@ -114,7 +110,9 @@ pub async fn look(
         schedules: own(ctx.caches.schedules.of_cluster(names.namespace(), names.cluster())),
         users: own(ctx.caches.users.of_cluster(names.namespace(), names.cluster())),
         root_password,
-        load_balancer: load_balancer_of(ctx, cluster, &names),
+        load_balancer: service(&names.client_service()).as_deref().map(load_balancer).unwrap_or_default(),
+        remembered_copy: service(&names.peer_service())
+            .and_then(|service| service.annotations().get(TEMPLATE_ANNOTATION).cloned()),
         update_ahead: None,
         failures: ctx.failures(cluster.as_ref()),
     };
@@ -125,6 +123,12 @@ pub async fn look(
             probe::hashes(ctx, &targets, tls.as_ref(), &observed.answers, &BTreeMap::new()).await;
     }
     Ok(Some(Look { observed, names, targets, tls, former, children }))
+}
+
+async fn restore_job(ctx: &Context, children: &Children, names: &ClusterNames) -> Option<JobView> {
+    let job = children.restore_job.as_deref()?;
+    let view = JobView::from_objects(job, &children.restore_pods(names));
+    Some(refused::of_job(&ctx.reader, job, view).await)
 }
 
 /// Whom else to ask: members that are none of our pods, until they have left.
@@ -173,11 +177,10 @@ fn backups(ctx: &Context, children: &Children, names: &ClusterNames) -> Vec<crds
     found
 }
 
-/// Where the client Service is reached from outside. One of another owner says nothing about this cluster.
-fn load_balancer_of(ctx: &Context, cluster: &EtcdCluster, names: &ClusterNames) -> Vec<String> {
-    let service = Caches::get(&ctx.caches.services, names.namespace(), &names.client_service());
-    let ours = service.filter(|service| owner_uid(service.meta()) == cluster.metadata.uid.as_deref());
-    ours.map(|service| load_balancer(&service)).unwrap_or_default()
+/// A Service of the cluster. One of another owner says nothing about this cluster.
+fn own_service(ctx: &Context, cluster: &EtcdCluster, name: &str) -> Option<Arc<Service>> {
+    let service = Caches::get(&ctx.caches.services, cluster.names().namespace(), name);
+    service.filter(|service| owner_uid(service.meta()) == cluster.metadata.uid.as_deref())
 }
 
 /// Storage classes that let no volume grow: all that do not allow it expressly, since the API server refuses it then.

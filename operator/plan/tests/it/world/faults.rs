@@ -48,6 +48,7 @@ impl World {
         let nonce = self.next_nonce();
         if let Some(pod) = self.pods.get_mut(&ordinal) {
             pod.nonce = nonce;
+            pod.declined = false;
             pod.starts_in = 1;
             pod.applied = 0;
             pod.asks_for = Some(0);
@@ -182,6 +183,7 @@ impl World {
     /// A user deletes the EtcdCluster: garbage collection takes along what it owns.
     pub fn delete_cluster(&mut self) {
         self.delete_set();
+        self.remembered_copy = None;
         self.pods.keys().copied().collect::<Vec<_>>().into_iter().for_each(|ordinal| self.kill(ordinal));
         self.volumes.values_mut().for_each(|volume| volume.deleting |= volume.owned);
     }

@@ -109,9 +109,9 @@ impl World {
             });
             let process = names.of(pod.nonce.as_str());
             let caught_up = pod.applied + 10 >= self.log;
-            let Pod { starts_in, gone_in, asks_for, members, .. } = pod;
+            let Pod { starts_in, gone_in, asks_for, members, declined, .. } = pod;
             text += &format!(
-                "p{ordinal}:{process}{ticket:?}{starts_in}{gone_in:?}{caught_up}{asks_for:?}{members:?}{};",
+                "p{ordinal}:{process}{ticket:?}{starts_in}{gone_in:?}{caught_up}{asks_for:?}{members:?}{declined}{};",
                 names.of(&pod.uid)
             );
         }

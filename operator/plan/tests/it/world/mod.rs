@@ -59,6 +59,8 @@ pub struct Pod {
     pub ticket_given_at: Option<Timestamp>,
     /// Its kubelet missed that the ticket was put on it.
     pub misses_ticket: bool,
+    /// Its process was let create the cluster, and a sibling has data of it.
+    pub declined: bool,
     /// How many ordinals may hold data, as it was told.
     pub members: Option<u32>,
     /// The process in it; another one each time it starts.
@@ -164,6 +166,8 @@ pub struct World {
     /// What kubelets have brought to the members' pods.
     pub files: BTreeMap<u32, Files>,
     pub set: Option<StatefulSetView>,
+    /// What the members' Service keeps of its template.
+    pub remembered_copy: Option<String>,
     /// Image in the template of the StatefulSet.
     pub set_image: String,
     /// The StatefulSet takes its claims along when it is deleted.
@@ -262,6 +266,7 @@ impl World {
             secrets: BTreeMap::new(),
             files: BTreeMap::new(),
             set: None,
+            remembered_copy: None,
             set_image: String::new(),
             set_takes_claims: false,
             pods: BTreeMap::new(),
@@ -523,6 +528,7 @@ impl World {
             ticket: None,
             ticket_given_at: None,
             misses_ticket: false,
+            declined: false,
             members: set.members,
             nonce: self.next_nonce(),
             down_since: None,
@@ -610,13 +616,19 @@ impl World {
             let (Some(pod), Some(volume)) = (self.pods.get(&ordinal), self.volumes.get(&ordinal)) else {
                 continue;
             };
-            let Some(ticket) = pod.ticket.as_ref().filter(|_| !pod.misses_ticket) else { continue };
+            let Some(ticket) = pod.ticket.as_ref().filter(|_| !pod.misses_ticket && !pod.declined) else {
+                continue;
+            };
             let urls = [self.names().peer_url(ordinal)];
             let founded = volume.founded.map(|id| (cluster_id(&[id]), id));
             let nonce = if self.lapses.takes_old_tickets { &ticket.nonce } else { &pod.nonce };
             let applicant = Applicant { cluster_uid: UID, nonce, peer_urls: &urls, founded };
-            if let Ok(admission) = admit(&applicant, &ticket.to_json()) {
-                self.follow(ordinal, admission);
+            match admit(&applicant, &ticket.to_json()) {
+                Ok(Admission::Create(_)) if self.hears_of_the_cluster(ordinal) => {
+                    self.pods.get_mut(&ordinal).expect("looked up").declined = true;
+                }
+                Ok(admission) => self.follow(ordinal, admission),
+                Err(_) => {}
             }
         }
     }

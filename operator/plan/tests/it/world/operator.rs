@@ -1,6 +1,6 @@
 //! What the operator does in this world: a pass as the shell makes it, which can end before any of its writes.
 
-use crds::names::{JOINED_FINALIZER, MEMBERS_ANNOTATION, TEMPLATE_HASH_ANNOTATION};
+use crds::names::{JOINED_FINALIZER, MEMBERS_ANNOTATION, TEMPLATE_ANNOTATION, TEMPLATE_HASH_ANNOTATION};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use operator_plan::action::{Expect, PodEnd};
 use operator_plan::resources::{RecordWrite, record_write};
@@ -94,6 +94,8 @@ impl World {
                 volume.owned = change.owned;
             }
         }
+        let copy = objects.peer_service.metadata.annotations.as_ref();
+        self.remembered_copy = copy.and_then(|all| all.get(TEMPLATE_ANNOTATION)).cloned();
         if let Some(wanted) = &objects.stateful_set {
             self.apply_set(wanted)?;
         }
@@ -302,7 +304,7 @@ impl World {
     pub(super) fn give_ticket(&mut self, pod: &PodRef, ticket: Ticket) {
         let found = self.pods.values_mut().find(|p| p.uid == pod.uid).expect("UID precondition");
         (found.ticket, found.ticket_given_at) = (Some(ticket), Some(self.now));
-        found.misses_ticket = self.kubelets_look_away;
+        (found.misses_ticket, found.declined) = (self.kubelets_look_away, false);
     }
 
     fn expand(&mut self, claim: &ClaimRef, size: &str) {

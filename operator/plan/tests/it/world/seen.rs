@@ -2,6 +2,11 @@
 
 use super::*;
 
+/// The answer to a question that takes a quorum, without one.
+fn lost<T>() -> Reading<T> {
+    Reading::Unreachable { error: "context deadline exceeded".to_owned() }
+}
+
 impl World {
     pub fn observe(&self) -> Observed {
         let names = self.names();
@@ -18,7 +23,6 @@ impl World {
         let serving = serving.chain(former.values().filter_map(|said| Some((None, said.fresh()?))));
         let heard = electorate(serving).iter().any(|place| place.is_none_or(|o| !self.is_cut_off(o.0)));
         let readable = self.has_quorum() && heard;
-        let lost = "context deadline exceeded".to_owned();
         let list =
             MemberList { cluster_id: self.cluster_id.unwrap_or(ClusterId(0)), members: self.members.clone() };
         let mut observed = Observed {
@@ -39,31 +43,24 @@ impl World {
             restore_job: self.restore_job.clone().map(|job| JobView { refusal: self.refusal.clone(), ..job }),
             storage_class: self.storage_class.clone(),
             fixed_classes: if self.fixed_class { vec!["standard".to_owned()] } else { Vec::new() },
-            members: if readable {
-                Reading::Fresh(list)
-            } else {
-                Reading::Unreachable { error: lost.clone() }
-            },
+            members: readable.then_some(list).map_or_else(lost, Reading::Fresh),
             answers,
             certificates: self.certificates_in_use(),
             requested: Reading::Fresh(Vec::new()),
             former,
             corrupt: self.corrupt.clone(),
-            no_space: if readable {
-                Reading::Fresh(self.used.alarmed.clone())
-            } else {
-                Reading::Unreachable { error: lost.clone() }
-            },
+            no_space: readable.then(|| self.used.alarmed.clone()).map_or_else(lost, Reading::Fresh),
             linearizable_read: if readable {
                 Reading::Fresh(if self.access.denies { ReadAnswer::Denied } else { ReadAnswer::Value })
             } else {
-                Reading::Unreachable { error: lost }
+                lost()
             },
             backups: self.backups.clone(),
             schedules: self.schedules.clone(),
             users: self.access.users.clone(),
             root_password: self.root_password(),
             load_balancer: Vec::new(),
+            remembered_copy: self.remembered_copy.clone(),
             update_ahead: None,
             failures: self.failures.clone(),
             hashes: BTreeMap::new(),

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kvnode_contract::Promise;
+use kvnode_contract::admission::Refusal;
 use kvnode_contract::hearing::{Answer, Company, Hearing, Volume};
 
 use super::*;
@@ -41,6 +42,14 @@ impl World {
             let volume = self.volumes.get_mut(&ordinal).expect("looked up");
             volume.lost |= verdict == Verdict::Lost;
         }
+    }
+
+    /// A process that is let create the cluster asks first. Here it waits for no silent sibling, which is the worst case.
+    pub(super) fn hears_of_the_cluster(&self, ordinal: u32) -> bool {
+        let answers = (0..SIBLINGS).map(|sibling| (sibling, self.heard_by_others(sibling))).collect();
+        let blank = Volume::BLANK;
+        let against = Hearing::new(UID, &self.pods[&ordinal].nonce, &blank).take(answers, Duration::ZERO);
+        against.is_some() && !self.is_cut_off(ordinal)
     }
 
     /// A process with data has started, and has not gone on yet.
@@ -134,7 +143,7 @@ impl World {
             (None, Some(member)) => {
                 MemberState::Founded { cluster: cluster_id(&[member]), member, refused: None }
             }
-            (None, None) => MemberState::Awaiting { refused: None },
+            (None, None) => MemberState::Awaiting { refused: pod.declined.then_some(Refusal::ClusterExists) },
             (Some(data), _) => match pod.asks_for {
                 Some(1..) if data.voters == [data.member] => MemberState::Asking { unanswered: Vec::new() },
                 Some(_) => MemberState::Starting,
