@@ -10,6 +10,7 @@ use kvnode_contract::REPORT_PATH;
 use kvnode_metrics::{CONTENT_TYPE, Metrics};
 use kvnode_proto::ETCD_VERSION;
 use percent_encoding::percent_decode_str;
+use tokio::{sync::Mutex, task::yield_now};
 use tonic::body::Body;
 use tracing::{error, warn};
 
@@ -28,6 +29,8 @@ pub struct Endpoints {
     timeout: Duration,
     /// `None` where profiles are not served.
     profiler: Option<Profiler>,
+    /// Held by the scrape whose turn it is.
+    scraping: Mutex<()>,
 }
 
 /// One check of `/livez` or `/readyz`.
@@ -110,7 +113,7 @@ impl Endpoints {
     /// `timeout` is what one check may take.
     #[must_use]
     pub fn new(health: Arc<Health>, metrics: Arc<Metrics>, timeout: Duration) -> Self {
-        Self { health, metrics, timeout, profiler: None }
+        Self { health, metrics, timeout, profiler: None, scraping: Mutex::new(()) }
     }
 
     /// Every path that one of the ports answers.
@@ -143,7 +146,7 @@ impl Endpoints {
         match endpoint {
             Endpoint::Health => self.health(&query).await,
             Endpoint::Version => self.version(),
-            Endpoint::Metrics => self.metrics(),
+            Endpoint::Metrics => self.metrics().await,
             Endpoint::Report => {
                 let report = self.health.report().await;
                 answer(StatusCode::OK, "application/json; charset=utf-8", report.to_json())
@@ -263,7 +266,11 @@ impl Endpoints {
         answer(StatusCode::OK, "application/json", body)
     }
 
-    fn metrics(&self) -> Response<Body> {
+    /// A scrape keeps the thread busy, and any pod may ask for one. So all other work gets a turn between two of them, and the
+    /// kubelet's probe waits for one scrape instead of all that are queued.
+    async fn metrics(&self) -> Response<Body> {
+        let _turn = self.scraping.lock().await;
+        yield_now().await;
         let server = &self.metrics.server;
         server.scrapes_in_flight.inc();
         observe::observe(&self.health, &self.metrics);

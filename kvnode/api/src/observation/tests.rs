@@ -6,20 +6,24 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use super::*;
 use crate::{Boot, Health};
 
-fn observation() -> Observation {
+fn observation(metrics: Arc<Metrics>) -> Observation {
     let health = Arc::new(Health::new(Arc::new(Boot::default()), String::new()));
-    let endpoints = Endpoints::new(health, Metrics::new(MetricsLevel::Basic), Duration::from_secs(7));
+    let endpoints = Endpoints::new(health, metrics, Duration::from_secs(7));
     Observation::new(Arc::new(endpoints), None, CancellationToken::new())
 }
 
-fn connect() -> DuplexStream {
+fn connect(to: &Observation) -> DuplexStream {
     let (client, server) = tokio::io::duplex(64 * 1024);
-    tokio::spawn(observation().begin(server, "pipe"));
+    tokio::spawn(to.clone().begin(server, "pipe"));
     client
 }
 
 async fn answer_to(request: &[u8]) -> String {
-    let mut client = connect();
+    answer_of(&observation(Metrics::new(MetricsLevel::Basic)), request).await
+}
+
+async fn answer_of(port: &Observation, request: &[u8]) -> String {
+    let mut client = connect(port);
     client.write_all(request).await.unwrap();
     let mut answer = Vec::new();
     client.read_to_end(&mut answer).await.unwrap();
@@ -46,4 +50,18 @@ async fn http2_and_silence_are_not_listened_to() {
         answer_to(request).await;
         assert_eq!(begun.elapsed().as_secs(), seconds, "{}", request.escape_ascii());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_probe_does_not_wait_for_the_scrapes_that_strangers_have_queued() {
+    let metrics = Metrics::new(MetricsLevel::Basic);
+    let port = observation(Arc::clone(&metrics));
+    let mut strangers: Vec<DuplexStream> = (0..20).map(|_| connect(&port)).collect();
+    for stranger in &mut strangers {
+        stranger.write_all(&b"GET /metrics HTTP/1.1\r\nhost: a\r\n\r\n".repeat(10)).await.unwrap();
+    }
+    let answer = answer_of(&port, b"GET /livez HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await;
+    assert!(answer.starts_with("HTTP/1.1 "), "{answer}");
+    let scrapes = metrics.server.scrapes.with_label_values(&["200"]).get();
+    assert!(scrapes < 5, "the probe waited for {scrapes} scrapes");
 }
