@@ -82,7 +82,8 @@ admissionPolicy:
   # then it may write in those alone.
   protectedNamespaces: [kube-system]
   # admissionPolicy.protectMembers makes a second policy, for all others: as long as an EtcdCluster exists, its volume claims, its
-  # StatefulSet and the record of how it began are not deleted, and the StatefulSet is not scaled.
+  # StatefulSet and the record of how it began are not deleted, and the StatefulSet is not scaled down. An object with the
+  # annotation kvnode.io/unprotected=true is exempt.
   protectMembers: false
 
 serviceAccount:

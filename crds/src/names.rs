@@ -47,6 +47,9 @@ pub const CREDENTIALS_SINCE_ANNOTATION: &str = "kvnode.io/credentials-since";
 pub const SETTING_ASIDE_ANNOTATION: &str = "kvnode.io/setting-aside";
 /// Annotation on an `EtcdCluster`: `"true"` stops reconciling, as `spec.paused` does.
 pub const PAUSED_ANNOTATION: &str = "kvnode.io/paused";
+/// Annotation on an object of a cluster: `"true"` exempts this volume claim, ConfigMap or StatefulSet from the chart's
+/// `admissionPolicy.protectMembers`.
+pub const UNPROTECTED_ANNOTATION: &str = "kvnode.io/unprotected";
 /// Label with the value `true`, on a volume that was taken out of a cluster.
 pub const QUARANTINED_LABEL: &str = "kvnode.io/quarantined";
 /// Annotation on a volume that was taken out of a cluster: namespace and name of the claim that it served, which may be longer

@@ -2,6 +2,8 @@
 {{- if and .Values.admissionPolicy.protectMembers (.Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy") }}
 {{- $name := printf "%s-members" (include "kvnode-operator.clusterName" .) }}
 {{- $user := printf "system:serviceaccount:%s:%s" (include "kvnode-operator.namespace" .) (include "kvnode-operator.serviceAccountName" .) }}
+{{- $mark := "kvnode.io/unprotected" }}
+{{- $through := printf "if you mean it, first annotate this object with %s=true" $mark }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -36,23 +38,29 @@ spec:
     expression: >-
       !(request.userInfo.username in ['{{ $user }}', 'system:kube-controller-manager'])
       && !request.userInfo.username.startsWith('system:serviceaccount:kube-system:')
+  # The mark has to be there before: the write that is refused cannot bring it.
+  - name: unmarked
+    expression: >-
+      !has(oldObject.metadata.annotations) || !('{{ $mark }}' in oldObject.metadata.annotations)
+      || oldObject.metadata.annotations['{{ $mark }}'] != 'true'
   validations:
   - expression: >-
       request.resource.resource != 'persistentvolumeclaims'
       || !oldObject.metadata.name.matches('^data-' + params.metadata.name + '-[0-9]+$')
     message: >-
       a member of an EtcdCluster has its data here; to replace the member create an EtcdOperation of type ReplaceMember, and
-      to give the data up delete the EtcdCluster first
+      to give the data up delete the EtcdCluster first; {{ $through }}
   - expression: >-
       request.resource.resource != 'configmaps' || oldObject.metadata.name != params.metadata.name + '-identity'
-    message: this records how an EtcdCluster began; delete the EtcdCluster first
-  # An object for scaling leaves the number out if it is 0.
+    message: this records how an EtcdCluster began; delete the EtcdCluster first; {{ $through }}
+  # An object for scaling leaves the number out if it is 0, and has no annotations.
   - expression: >-
       request.resource.resource != 'statefulsets' || oldObject.metadata.name != params.metadata.name
       || (request.operation == 'UPDATE' && (has(object.spec.replicas) ? object.spec.replicas : 0)
-      == (has(oldObject.spec.replicas) ? oldObject.spec.replicas : 0))
+      >= (has(oldObject.spec.replicas) ? oldObject.spec.replicas : 0))
     message: >-
-      this runs the members of an EtcdCluster; scale the EtcdCluster instead, have it hibernate, or delete it
+      this runs the members of an EtcdCluster; scale the EtcdCluster instead, have it hibernate, or delete it;
+      {{ $through }}, and patch or delete it (kubectl scale does not see annotations)
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -2,6 +2,7 @@
 //! of its token would make of them; the one for all others with what a person does by mistake.
 
 use cel::{Context, Program, Value as Answer};
+use crds::names::UNPROTECTED_ANNOTATION;
 use serde_json::{Value, json};
 
 use super::chart::{objects, of_kind};
@@ -262,13 +263,24 @@ fn of_other_kinds_only_what_the_operator_changes_may_be_changed() {
     }
 }
 
+/// The policy for all but the operator.
+fn protection(objects: &[Value]) -> &Value {
+    let mut policies = of_kind(objects, "ValidatingAdmissionPolicy").into_iter().map(|one| &one["spec"]);
+    policies.find(|policy| policy.get("paramKind").is_some()).unwrap()
+}
+
+fn named(name: &str) -> Value {
+    json!({"metadata": {"name": name}, "spec": {}})
+}
+
+fn set(replicas: u32) -> Value {
+    with(&named("core"), "/spec/replicas", json!(replicas))
+}
+
 #[test]
 fn what_members_run_on_is_neither_deleted_nor_scaled_while_their_cluster_exists() {
     let Some(objects) = objects(&["admissionPolicy.protectMembers=true"]) else { return };
-    let mut policies = of_kind(&objects, "ValidatingAdmissionPolicy").into_iter().map(|one| &one["spec"]);
-    let policy = policies.find(|policy| policy.get("paramKind").is_some()).unwrap();
-    let named = |name: &str| json!({"metadata": {"name": name}, "spec": {}});
-    let set = |replicas: u32| with(&named("core"), "/spec/replicas", json!(replicas));
+    let policy = protection(&objects);
     for (write, is_refused) in [
         (Write::delete("persistentvolumeclaims", &named("data-core-0")), true),
         (Write::delete("persistentvolumeclaims", &named("data-core-x-0")), false),
@@ -296,5 +308,42 @@ fn what_members_run_on_is_neither_deleted_nor_scaled_while_their_cluster_exists(
     ] {
         let write = Write::delete("persistentvolumeclaims", &named("data-core-0")).by(user, &named("core"));
         assert_eq!(write.concerns(policy), is_held, "{user}");
+    }
+}
+
+#[test]
+fn a_person_who_means_it_can_do_what_a_condition_advises() {
+    let Some(objects) = objects(&["admissionPolicy.protectMembers=true"]) else { return };
+    let policy = protection(&objects);
+    let refusal = |write: Write| {
+        let write = write.by("jane", &named("core"));
+        write.concerns(policy).then(|| write.refused_by(policy)).flatten()
+    };
+    let annotated =
+        |object: &Value, name: &str, value: &str| with(object, "/metadata/annotations", json!({name: value}));
+    let marked = |object: &Value| annotated(object, UNPROTECTED_ANNOTATION, "true");
+    for (resource, object) in [
+        ("persistentvolumeclaims", named("data-core-0")),
+        ("configmaps", named("core-identity")),
+        ("statefulsets", set(3)),
+    ] {
+        assert_eq!(refusal(Write::delete(resource, &marked(&object))), None, "{resource}");
+        let others =
+            [annotated(&object, UNPROTECTED_ANNOTATION, "false"), annotated(&object, "other", "true")];
+        for object in others.iter().chain([&object]) {
+            let told = refusal(Write::delete(resource, object)).unwrap();
+            assert!(told.contains(&format!("{UNPROTECTED_ANNOTATION}=true")), "{told}");
+        }
+    }
+    for (before, after, is_refused) in [
+        (set(3), marked(&set(3)), false),
+        (marked(&set(3)), marked(&set(1)), false),
+        (set(3), marked(&set(1)), true),
+        // Scaling back takes nothing away.
+        (set(1), set(3), false),
+        (named("core"), set(3), false),
+    ] {
+        let refusal = refusal(Write::update("statefulsets", &before, &after));
+        assert_eq!(refusal.is_some(), is_refused, "{before} to {after}: {refusal:?}");
     }
 }

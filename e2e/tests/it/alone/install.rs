@@ -141,6 +141,10 @@ async fn protected(scenario: &Scenario) -> Result<()> {
     let scaled =
         scenario.kubectl(&["scale", "statefulset", "core", "--replicas=0", "--dry-run=server"]).await;
     ensure!(scaled.is_err(), "the members can be scaled away: {scaled:?}");
+    scenario.kubectl(&["scale", "statefulset", "core", "--replicas=3", "--dry-run=server"]).await?;
+    scenario.kubectl(&["annotate", "pvc", "data-core-0", "kvnode.io/unprotected=true"]).await?;
+    scenario.kubectl(&delete).await?;
+    scenario.kubectl(&["annotate", "pvc", "data-core-0", "kvnode.io/unprotected-"]).await?;
     scenario.kubectl(&["delete", "etcdcluster", "core", "--timeout=60s"]).await?;
     until("the volume to be free to go", HEARD_LIMIT, async || {
         scenario.kubectl(&delete).await.map(|_| Seen::Done(()))
