@@ -11,11 +11,11 @@ commonAnnotations: {}
 
 # image is the operator's own; backup and restore Jobs run it too.
 image:
-  # image.registry is put before the repository; empty for none.
+  # image.registry is put before a repository that names no host itself; empty for none.
   registry: ghcr.io
-  # image.repository is the name without registry and tag.
+  # image.repository is the image's name. It may be a full one, with host, tag and digest.
   repository: kvnode/operator
-  # image.tag defaults to the chart's appVersion.
+  # image.tag defaults to the tag in the repository, or else to the chart's appVersion.
   tag: ""
   # image.digest (sha256:...) wins over the tag.
   digest: ""
@@ -24,11 +24,11 @@ image:
 
 # memberImage is kvnode's: what members run unless an EtcdCluster names another in spec.image.
 memberImage:
-  # memberImage.registry is put before the repository; empty for none.
+  # memberImage.registry is put before a repository that names no host itself; empty for none.
   registry: ghcr.io
-  # memberImage.repository is the name without registry and tag.
+  # memberImage.repository is the image's name. It may be a full one, with host, tag and digest.
   repository: kvnode/kvnode
-  # memberImage.tag defaults to the chart's appVersion.
+  # memberImage.tag defaults to the tag in the repository, or else to the chart's appVersion.
   tag: ""
   # memberImage.digest (sha256:...) wins over the tag.
   digest: ""

@@ -66,14 +66,20 @@ annotations:
 {{- end -}}
 {{- end -}}
 
-{{- /* registry/repository:tag@digest of: dict "image" VALUES "root" $. With a digest the tag is only read by people. */ -}}
+{{- /*
+registry/repository:tag@digest of: dict "image" VALUES "root" $. With a digest the tag is only read by people.
+The repository may be a full name. As for container engines, its first part is a host if it has a dot or a port, or is localhost.
+*/ -}}
 {{- define "kvnode-operator.image" -}}
-{{- $repository := .image.repository -}}
-{{- if .image.registry -}}
-{{- $repository = printf "%s/%s" .image.registry .image.repository -}}
+{{- $digest := regexFind "@.*$" .image.repository -}}
+{{- $name := trimSuffix $digest .image.repository -}}
+{{- $tag := regexFind ":[^/]*$" $name -}}
+{{- $name = trimSuffix $tag $name -}}
+{{- if and .image.registry (not (regexMatch "^([^/]*[.:][^/]*|localhost)/" $name)) -}}
+{{- $name = printf "%s/%s" .image.registry $name -}}
 {{- end -}}
-{{- printf "%s:%s" $repository (default .root.Chart.AppVersion .image.tag) -}}
-{{- with .image.digest -}}
+{{- printf "%s:%s" $name (coalesce .image.tag (trimPrefix ":" $tag) .root.Chart.AppVersion) -}}
+{{- with default (trimPrefix "@" $digest) .image.digest -}}
 {{- printf "@%s" . -}}
 {{- end -}}
 {{- end -}}

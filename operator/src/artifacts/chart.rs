@@ -271,6 +271,31 @@ fn artifact_hub_is_told_what_the_chart_has() {
 }
 
 #[test]
+fn a_full_name_of_an_image_is_taken_as_it_is() {
+    let digest = format!("sha256:{}", "0".repeat(64));
+    let pinned = format!("example.com/a:1@{digest}");
+    for (repository, more, wanted) in [
+        ("a/b", "tag=", format!("ghcr.io/a/b:{VERSION}")),
+        ("a.b", "tag=", format!("ghcr.io/a.b:{VERSION}")),
+        ("a/b", "registry=", format!("a/b:{VERSION}")),
+        ("example.com/a/b", "tag=", format!("example.com/a/b:{VERSION}")),
+        ("localhost/a", "tag=", format!("localhost/a:{VERSION}")),
+        ("host:5000/a", "tag=", format!("host:5000/a:{VERSION}")),
+        ("host:5000/a:1", "tag=", "host:5000/a:1".to_owned()),
+        ("example.com/a:1", "tag=v2", "example.com/a:v2".to_owned()),
+        ("example.com/a:1", &format!("digest={digest}"), pinned.clone()),
+        (&pinned, "tag=", pinned.clone()),
+    ] {
+        let values = ["image", "memberImage"].map(|of| format!("{of}.repository={repository},{of}.{more}"));
+        let Some(objects) = objects(&[&values[0], &values[1]]) else { return };
+        let container = &pods(&objects)["containers"][0];
+        assert_eq!(container["image"], wanted);
+        let member = json!({"name": "MEMBER_IMAGE", "value": wanted});
+        assert!(container["env"].as_array().unwrap().contains(&member), "{}", container["env"]);
+    }
+}
+
+#[test]
 fn images_of_further_versions_reach_the_operator() {
     let Some(objects) =
         objects(&[r"memberImages.3\.8=registry/kvnode:2", r"memberImages.3\.9=registry/kvnode:3"])
