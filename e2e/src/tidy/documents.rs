@@ -19,7 +19,7 @@ const INDEX: &str = "operator/docs/README.md";
 const PROOFS: &str = "operator/docs/failure-modes.md";
 
 /// Names that other programs and projects gave, and that stand in documents alone.
-const OF_OTHERS: [&str; 34] = [
+const OF_OTHERS: [&str; 33] = [
     "AbortMultipartUpload",
     "ConfigMaps",
     "CoreDNS",
@@ -47,7 +47,6 @@ const OF_OTHERS: [&str; 34] = [
     "keyFile",
     "keyPath",
     "mTLS",
-    "macOS",
     "overwrite",
     "path",
     "preserve-digests",
