@@ -88,6 +88,20 @@ tests:
       value: 1
     - labels: 'ALERTS{alertname="KvnodeQuorumAtRisk", alertstate="firing", namespace="db", cluster="three-of-four", severity="warning"}'
       value: 1
+- name: one of five is down, and neither a member that was restarted nor a learner is
+  input_series:
+  - { series: 'kvnode_operator_cluster_members{pod="operator-0", namespace="db", cluster="four-of-five", role="healthy_voter"}', values: '4x20' }
+  - { series: 'kvnode_operator_cluster_members{pod="operator-0", namespace="db", cluster="four-of-five", role="unhealthy_voter"}', values: '1x20' }
+  - { series: 'kvnode_operator_cluster_members{pod="operator-0", namespace="db", cluster="restarted", role="unhealthy_voter"}', values: '1x6 0x14' }
+  - { series: 'kvnode_operator_cluster_members{pod="operator-0", namespace="db", cluster="grows", role="unhealthy_voter"}', values: '0x20' }
+  - { series: 'kvnode_operator_cluster_members{pod="operator-0", namespace="db", cluster="grows", role="learner"}', values: '1x20' }
+  promql_expr_test:
+  - { expr: 'ALERTS{alertname="KvnodeMemberDown", alertstate="firing"}', eval_time: 9m }
+  - expr: 'ALERTS{alertname="KvnodeMemberDown", alertstate="firing"}'
+    eval_time: 15m
+    exp_samples:
+    - labels: 'ALERTS{alertname="KvnodeMemberDown", alertstate="firing", namespace="db", cluster="four-of-five", severity="warning"}'
+      value: 1
 - name: work takes long
   input_series:
   - { series: 'kvnode_operator_operation_active{pod="operator-0", namespace="db", cluster="stuck", type="Roll"}', values: '1x40' }

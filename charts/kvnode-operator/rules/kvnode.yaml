@@ -70,6 +70,16 @@ groups:
       summary: One more loss ends cluster {{ $labels.namespace }}/{{ $labels.cluster }}.
       description: Cluster {{ $labels.namespace }}/{{ $labels.cluster }} has been at its bare quorum for ten minutes.
       runbook_url: RUNBOOK_URL#kvnodequorumatrisk
+  - alert: KvnodeMemberDown
+    # Members that are still to join or that hibernate are not counted.
+    expr: max by (namespace, cluster) (kvnode_operator_cluster_members{role="unhealthy_voter"}) > 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: A member of cluster {{ $labels.namespace }}/{{ $labels.cluster }} is down.
+      description: For ten minutes cluster {{ $labels.namespace }}/{{ $labels.cluster }} has had voters that are unhealthy or do not answer. Their number is now {{ $value }}.
+      runbook_url: RUNBOOK_URL#kvnodememberdown
   - alert: KvnodeOperationStuck
     expr: max by (namespace, cluster, type) (kvnode_operator_operation_active) == 1
     for: 30m
