@@ -20,14 +20,23 @@ fn blocks(text: &str) -> impl Iterator<Item = &str> {
     ends.filter_map(|rest| rest.split_once("\n```")).map(|(block, _)| block)
 }
 
-/// Each command of the README's session prints what stands below it. With `UPDATE_DOCS` the session is recorded anew.
 #[test]
 fn the_readmes_session_goes_as_recorded() {
-    Scenario::run("readme", async |scenario| {
+    goes_as_recorded("readme", "README.md");
+}
+
+#[test]
+fn the_session_of_operations_goes_as_recorded() {
+    goes_as_recorded("session", "operator/docs/operations.md");
+}
+
+/// Each command of a document's session prints what stands below it. With `UPDATE_DOCS` the session is recorded anew.
+fn goes_as_recorded(name: &str, document: &str) {
+    Scenario::run(name, async |scenario| {
         operator::install(&scenario.context).await?;
-        let path = root().join("README.md");
-        let text = fs::read_to_string(&path).context("read README.md")?;
-        let recorded = blocks(&text).next().context("the README has a session")?;
+        let path = root().join(document);
+        let text = fs::read_to_string(&path).with_context(|| format!("read {document}"))?;
+        let recorded = blocks(&text).next().context("the document has a session")?;
         let checkout = Checkout::new(scenario).await?;
         let mut session = Vec::new();
         for command in recorded.lines().filter_map(|line| line.strip_prefix("$ ")) {
@@ -37,7 +46,8 @@ fn the_readmes_session_goes_as_recorded() {
         }
         let session = session.join("\n");
         if env::var_os("UPDATE_DOCS").is_some() {
-            fs::write(&path, text.replace(recorded, &session)).context("write README.md")?;
+            fs::write(&path, text.replace(recorded, &session))
+                .with_context(|| format!("write {document}"))?;
         } else {
             let same = lasting(recorded).eq(lasting(&session));
             ensure!(same, "it goes otherwise; record it anew with UPDATE_DOCS=1:\n{session}");
