@@ -20,6 +20,7 @@ mod policy;
 mod promql;
 mod references;
 mod release;
+mod values;
 mod watching;
 
 fn repository() -> PathBuf {
@@ -195,31 +196,5 @@ fn the_chart_sets_no_variable_that_the_operator_does_not_read() {
     assert!(set.contains(&&"ALLOW_TOKEN_ENDPOINTS"));
     for name in set {
         assert!(command.contains(&format!("env = \"{name}\"")), "{name} is read by nothing");
-    }
-}
-
-#[test]
-fn every_value_of_the_chart_is_documented_by_its_name() {
-    let values = read("charts/kvnode-operator/values.yaml");
-    let mut path: Vec<(usize, &str)> = Vec::new();
-    let mut comment = "";
-    for line in values.lines().filter(|line| !line.trim().is_empty()) {
-        let text = line.trim_start();
-        if let Some(said) = text.strip_prefix("# ") {
-            comment = if comment.is_empty() { said } else { comment };
-            continue;
-        }
-        let indent = line.len() - text.len();
-        path.retain(|(outer, _)| *outer < indent);
-        let (key, value) = text.split_once(':').unwrap_or((text, ""));
-        let name = path.iter().map(|(_, k)| *k).chain([key]).collect::<Vec<_>>().join(".");
-        // What is inside these is Kubernetes's to explain.
-        let foreign = ["podSecurityContext.", "containerSecurityContext.", "resources.", "tolerations."]
-            .iter()
-            .any(|p| name.starts_with(p));
-        let group = value.trim().is_empty() && comment.is_empty();
-        assert!(foreign || group || comment.starts_with(&name), "{name} is documented by {comment:?}");
-        path.push((indent, key));
-        comment = "";
     }
 }

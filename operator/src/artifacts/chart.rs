@@ -18,8 +18,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::policy::{Write, rendered, with};
+use super::repository;
 use super::watching::{text, yaml};
-use super::{read, repository};
 
 /// The version of the operator, and of all that is released with it.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -118,26 +118,6 @@ fn no_object_has_a_field_that_kubernetes_does_not_know() {
         };
         assert_eq!(taken, *object);
     }
-}
-
-/// Values that a schema accepts and that are not there.
-fn without_effect(above: &str, schema: &Value, values: &Value) -> Vec<String> {
-    let mut found = Vec::new();
-    for (name, schema) in schema["properties"].as_object().into_iter().flatten() {
-        let (path, value) = (format!("{above}{name}"), &values[name]);
-        match value {
-            Value::Null => found.push(path),
-            _ => found.extend(without_effect(&format!("{path}."), schema, value)),
-        }
-    }
-    found
-}
-
-#[test]
-fn every_value_that_is_accepted_is_there() {
-    let schema = serde_json::from_str(&read("charts/kvnode-operator/values.schema.json")).unwrap();
-    // Helm gives charts inside of others this one.
-    assert_eq!(without_effect("", &schema, &yaml("charts/kvnode-operator/values.yaml")), ["global"]);
 }
 
 /// Namespaces of the roles that give rights to Secrets; cluster-wide ones have none.
