@@ -16,5 +16,5 @@ metadata:
   labels:
     pod-security.kubernetes.io/enforce: restricted
 END
-helm template kvnode-operator "$REPO_DIR/charts/kvnode-operator" --namespace "$NAMESPACE" \
+helm template kvnode-operator "$REPO_DIR/charts/kvnode-operator" --namespace "$NAMESPACE" --skip-tests \
   --api-versions admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy "$@"

@@ -5,10 +5,12 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
+use clap::Parser;
 use k8s_openapi::api::admissionregistration::v1::{
     ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding,
 };
 use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ConfigMap, Service, ServiceAccount};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
@@ -19,7 +21,7 @@ use serde_json::{Value, json};
 
 use super::policy::{Write, rendered, with};
 use super::repository;
-use super::watching::{text, yaml};
+use super::watching::{items, text, yaml};
 
 /// The version of the operator, and of all that is released with it.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -44,7 +46,7 @@ pub(super) fn objects(values: &[&str]) -> Option<Vec<Value>> {
 
 fn template(arguments: impl Iterator<Item = String>) -> Option<Vec<Value>> {
     let mut helm = Command::new(tool("helm")?);
-    helm.args(["template", "kvnode", "--namespace=operators", "--set=crds.enabled=false"])
+    helm.args(["template", "kvnode", "--namespace=operators", "--set=crds.enabled=false", "--skip-tests"])
         .arg("--api-versions=admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy")
         .args(arguments)
         .arg(repository().join("charts/kvnode-operator"));
@@ -191,10 +193,35 @@ fn one_manifest_installs_the_chart_in_a_namespace_of_its_own() {
     let is_inside =
         |object: &Value| object["metadata"].get("namespace").is_none_or(|n| *n == "kvnode-system");
     assert!(objects.iter().all(is_inside));
-    for (kind, count) in
-        [("CustomResourceDefinition", crds::all().len()), ("Deployment", 1), ("ValidatingAdmissionPolicy", 1)]
-    {
+    for (kind, count) in [
+        ("CustomResourceDefinition", crds::all().len()),
+        ("Deployment", 1),
+        ("ValidatingAdmissionPolicy", 1),
+        ("EtcdCluster", 0),
+    ] {
         assert_eq!(of_kind(&objects, kind).len(), count, "{kind}");
+    }
+}
+
+#[test]
+fn helms_test_asks_a_cluster_of_its_own_for_a_snapshot() {
+    for (value, namespace) in [("replicaCount=1", "operators"), ("watchNamespaces={a,b}", "a")] {
+        let arguments = ["--skip-tests=false".to_owned(), format!("--set={value}")];
+        let Some(objects) = template(arguments.into_iter()) else { return };
+        let (cluster, job) = (of_kind(&objects, "EtcdCluster")[0], of_kind(&objects, "Job")[0]);
+        for metadata in [&cluster["metadata"], &job["metadata"]] {
+            assert_eq!(metadata["annotations"]["helm.sh/hook"], "test");
+            assert_eq!(metadata["namespace"], namespace);
+        }
+        assert_eq!(taken::<Job>(job), *job);
+        let names = serde_json::from_value::<crds::EtcdCluster>(cluster.clone()).unwrap().names();
+        let pod = &job["spec"]["template"]["spec"];
+        assert_eq!(pod["volumes"][0]["secret"]["secretName"], names.client_secret());
+        let arguments = items(&pod["containers"][0]["args"]);
+        let line =
+            crate::cli::Cli::try_parse_from(["operator"].into_iter().chain(arguments.iter().map(text)));
+        let crate::cli::Command::Backup(backup) = line.unwrap().command else { panic!("{arguments:?}") };
+        assert_eq!(backup.endpoints, [format!("https://{}.{namespace}.svc:2379", names.client_service())]);
     }
 }
 
