@@ -17,6 +17,11 @@ annotations:
   artifacthub.io/category: database
   artifacthub.io/operator: "true"
   artifacthub.io/operatorCapabilities: deep insights
+  artifacthub.io/changes: |
+    - kind: added
+      description: The first version
+      links:
+        - { name: Changelog, url: "https://github.com/kvnode/kvnode/blob/main/CHANGELOG.md" }
   artifacthub.io/images: |
     - { name: operator, image: "ghcr.io/kvnode/operator:0.1.0" }
     - { name: kvnode, image: "ghcr.io/kvnode/kvnode:0.1.0" }

@@ -332,15 +332,18 @@ fn the_page_on_compatibility_says_what_is_tested() {
         }
     }
     // The versions as the scripts and the chart have them: `v1.36.3`, `>=1.33.0-0`.
+    let minor = |version: &str| version.split('.').take(2).collect::<Vec<_>>().join(".");
+    let mut row = format!(" | {}", minor(ETCD_VERSION));
     for (file, before, said) in [
         ("kind/lib.sh", "\nKUBERNETES_VERSION=v", "on Kubernetes "),
         ("charts/kvnode-operator/Chart.yaml", "\nkubeVersion: \">=", "installs on "),
     ] {
         let text = read(file);
-        let version =
-            text.split_once(before).map(|(_, rest)| rest.split('.').take(2).collect::<Vec<_>>().join("."));
-        wanted.push(format!("{said}{}", version.expect("the file names a version")));
+        let version = minor(text.split_once(before).expect("the file names a version").1);
+        wanted.push(format!("{said}{version}"));
+        row = format!("{row} | {version}");
     }
+    wanted.extend([format!("\n| {} | ", minor(env!("CARGO_PKG_VERSION"))), row]);
     report(
         "compatibility.md says",
         wanted.into_iter().filter(|part| !page.contains(part.as_str())).collect(),

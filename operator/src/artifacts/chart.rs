@@ -268,6 +268,10 @@ fn artifact_hub_is_told_what_the_chart_has() {
     let kinds =
         crds::all().into_iter().map(|crd| json!({"kind": crd.spec.names.kind, "name": crd.metadata.name}));
     assert_eq!(names(told("crds")), names(kinds.collect()));
+    for change in told("changes") {
+        let kinds = ["added", "changed", "deprecated", "removed", "fixed", "security"];
+        assert!(kinds.contains(&text(&change["kind"])) && change["description"].is_string(), "{change}");
+    }
     for example in told("crdsExamples") {
         serde_json::from_value::<crds::EtcdCluster>(example).unwrap();
     }
