@@ -20,6 +20,7 @@ mod policy;
 mod promql;
 mod references;
 mod release;
+mod tools;
 mod values;
 mod watching;
 
