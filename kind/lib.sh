@@ -35,14 +35,33 @@ die() { say "error: $*"; exit 1; }
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
+# file_name WHAT: what the files about a step are called.
+file_name() { printf '%s' "$1" | tr -cs 'a-zA-Z0-9.' '-' | cut -c1-80; }
+
+# step_begins WHAT: says that a step begins, and how long it took when it last succeeded on this machine.
+step_begins() {
+  local took
+  took=$(cat "$CACHE/took/$(file_name "$1")" 2>/dev/null) || true
+  say "$1${took:+ (last time $took s)}"
+}
+
+# step_ended WHAT BEGAN_MS: says how long a step took, and keeps that for the next time.
+step_ended() {
+  local took
+  took=$(seconds $(($(now_ms) - $2)))
+  mkdir -p "$CACHE/took"
+  echo "$took" >"$CACHE/took/$(file_name "$1")"
+  say "$1: done in $took s"
+}
+
 # step WHAT COMMAND...: runs the command in view of the user and says how long it took.
 step() {
   local what=$1 began
   began=$(now_ms)
   shift
-  say "$what"
+  step_begins "$what"
   "$@"
-  say "$what: done in $(seconds $(($(now_ms) - began))) s"
+  step_ended "$what" "$began"
 }
 
 # quiet WHAT COMMAND...: as step, but the output goes to a log whose end is shown only on failure, and a line a minute
@@ -51,9 +70,9 @@ quiet() {
   local what=$1 log began pid rc=0
   shift
   mkdir -p "$CACHE/logs"
-  log=$CACHE/logs/$(printf '%s' "$what" | tr -cs 'a-zA-Z0-9.' '-' | cut -c1-80).log
+  log=$CACHE/logs/$(file_name "$what").log
   began=$(now_ms)
-  say "$what"
+  step_begins "$what"
   ("$@") >"$log" 2>&1 </dev/null &
   pid=$!
   # shellcheck disable=SC2064 # the pid of now is meant
@@ -67,7 +86,7 @@ quiet() {
     tail -n 40 "$log" >&2
     die "$what failed (exit $rc); the whole log is in $log"
   fi
-  say "$what: done in $(seconds $(($(now_ms) - began))) s"
+  step_ended "$what" "$began"
 }
 
 # promises_table FILE: what the end-to-end tests write a line of each, in columns.

@@ -20,6 +20,7 @@ mod policy;
 mod promql;
 mod references;
 mod release;
+mod steps;
 mod tools;
 mod values;
 mod watching;
