@@ -65,7 +65,7 @@ end_to_end() {
 
 cd "$REPO_DIR"
 step "lint" "$KIND_DIR/lint.sh"
-"$KIND_DIR/prepare.sh" stores
+"$KIND_DIR/prepare.sh" stores browser
 "$KIND_DIR/tools.sh" kind kubectl helm promtool etcd etcd-3.6 versitygw azurite
 # Always for the whole workspace: what is built for a single crate has other features, and would be built again.
 step "building everything" cargo build --locked --workspace --bins --tests

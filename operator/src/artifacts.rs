@@ -14,7 +14,7 @@ use crate::lease::Leadership;
 use crate::metrics::{BackupFigures, MemberCounts, Metrics};
 
 mod argocd;
-mod chart;
+pub(crate) mod chart;
 mod monitors;
 mod policy;
 mod promql;

@@ -64,14 +64,14 @@ fn printed(command: &mut Command) -> Vec<Value> {
 
 /// A program on the `PATH`, or as `kind/tools.sh` built it. Without it the test ends with a note, or fails where tools are
 /// required.
-pub(super) fn tool(name: &str) -> Option<PathBuf> {
+pub(crate) fn tool(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let built = std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cache/kvnode/bin"));
     let found =
         std::env::split_paths(&path).chain(built).map(|folder| folder.join(name)).find(|f| f.is_file());
     if found.is_none() {
         let required = std::env::var_os("KVNODE_REQUIRE_TOOLS").is_some();
-        assert!(!required, "{name} is missing, and KVNODE_REQUIRE_TOOLS is set: run kind/tools.sh {name}");
+        assert!(!required, "{name} is missing, and KVNODE_REQUIRE_TOOLS is set: `make test` installs it");
         eprintln!("skipped: {name} is missing");
     }
     found

@@ -4,6 +4,8 @@
 //! to serve it, and then on its pod's loopback alone: who reads it was allowed to forward a port to this pod. Never: on the port
 //! for metrics, which is open to all pods; anything that changes something; what a Secret holds.
 
+#[cfg(test)]
+mod browser;
 mod html;
 
 use std::net::Ipv4Addr;
@@ -84,13 +86,16 @@ async fn answer(State(page): State<Page>, headers: HeaderMap) -> Response {
         return (StatusCode::MISDIRECTED_REQUEST, why).into_response();
     }
     let now = Timestamp::now();
-    let text = html::page(&page.clusters(now), now);
+    respond(&page.clusters(now), now)
+}
+
+fn respond(clusters: &[Seen], now: Timestamp) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),
         (header::CONTENT_SECURITY_POLICY, POLICY),
         (header::CACHE_CONTROL, "no-store"),
     ];
-    (headers, text).into_response()
+    (headers, html::page(clusters, now)).into_response()
 }
 
 /// Whether the request names this machine. Another web page that its reader has open could have its own name point here, and
