@@ -69,7 +69,16 @@ async fn a_browser_shows_all_clusters_and_complains_of_nothing() {
     tokio::spawn(axum::serve(listener, router).into_future());
 
     let (document, log) = browse(&chromium, &url).await;
-    let order = ["1 of 4 clusters are ready", "db/broken", "db/new", "db/waiting", "→", "db/healthy"];
+    let order = [
+        "1 of 4 clusters are ready",
+        "db/broken",
+        "class=\"bad\">False",
+        "db/new",
+        "no members ready",
+        "db/waiting",
+        "→",
+        "db/healthy",
+    ];
     let mut rest = document.as_str();
     for part in order {
         rest = rest.split_once(part).unwrap_or_else(|| panic!("{part} is not in its place: {document}")).1;

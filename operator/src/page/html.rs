@@ -1,6 +1,7 @@
 //! The page itself. Pure: it is given what was seen, and the time. Whatever others wrote is escaped where it is put in, by the
 //! template's own rule.
 
+use crds::cluster::MemberHealth;
 use jiff::Timestamp;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use operator_view::Seen;
@@ -20,9 +21,10 @@ body { margin: 2rem auto; max-width: 72rem; padding: 0 1rem; background: var(--b
 h1 { font-size: 1.3rem } h2 { font-size: 1.1rem; margin: 0 }
 section { border-left: 4px solid var(--good); margin: 1.5rem 0; padding-left: 1rem }
 section.busy { border-color: var(--busy) } section.bad { border-color: var(--bad) }
-b.good { color: var(--good) } b.busy { color: var(--busy) } b.bad { color: var(--bad) }
+b.good { color: var(--good) } b.busy, td.busy { color: var(--busy) } b.bad, td.bad { color: var(--bad) }
 p { margin: .3rem 0 } .dim, th { color: var(--dim); font-weight: normal }
-table { border-collapse: collapse }
+p.finding { margin: .7rem 0; padding: .5rem .8rem; border: 1px solid var(--line); border-radius: 6px; overflow-wrap: anywhere }
+table { border-collapse: collapse; margin-top: .6rem }
 th, td { padding: .15rem 1.2rem .15rem 0; text-align: left; border-bottom: 1px solid var(--line) }
 ";
 
@@ -88,11 +90,11 @@ fn cluster(status: &Status, findings: &[Finding], now: Timestamp) -> Markup {
                 b class=(class) { (status.summary.as_deref().unwrap_or("Unknown")) }
             }
             p.dim {
-                (status.ready.as_deref().unwrap_or("none")) " members ready, version "
+                (status.ready.as_deref().unwrap_or("no")) " members ready, version "
                 (status.version.as_deref().unwrap_or("not known")) ", " (backups(status, now))
             }
             @for Finding { from, message, next_step } in findings {
-                p { span.dim { (from) } br; (message) br; span.dim { "→ " (next_step) } }
+                p.finding { b { (from) } br; (message) br; span.dim { "→ " (next_step) } }
             }
             @if !status.members.is_empty() {
                 table {
@@ -105,11 +107,16 @@ fn cluster(status: &Status, findings: &[Finding], now: Timestamp) -> Markup {
 }
 
 fn row(member: &Member) -> Markup {
+    let class = match member.healthy {
+        MemberHealth::True => None,
+        MemberHealth::False => Some("bad"),
+        MemberHealth::Unknown => Some("busy"),
+    };
     html! {
         tr {
             td { (member.name) }
             td { (format!("{:?}", member.role)) }
-            td { (format!("{:?}", member.healthy)) }
+            td class=[class] { (format!("{:?}", member.healthy)) }
             td { (member.version.as_deref().unwrap_or("-")) }
         }
     }
