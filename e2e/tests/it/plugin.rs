@@ -32,8 +32,18 @@ fn the_plugin_shows_a_cluster_reaches_its_data_and_reports_no_secret() {
             kvnode(&cluster, &["etcdctl", "core", "--", "get", "greeting", "--print-value-only"]).await?;
         ensure!(value.trim() == "hello", "etcdctl reads {value:?}");
 
-        let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("plugin.tar.gz");
+        let snapshot = Path::new(env!("CARGO_TARGET_TMPDIR")).join("plugin.db");
         // What an earlier run left, if it did.
+        let _ = fs::remove_file(&snapshot);
+        kvnode(&cluster, &["snapshot", "core", &snapshot.to_string_lossy()]).await?;
+        ensure!(
+            fs::read(&snapshot)?.windows(8).any(|bytes| bytes == b"greeting"),
+            "the snapshot lacks the key"
+        );
+        let told = kvnode(&cluster, &["recover", "core", "--timeout", "60"]).await?;
+        ensure!(told.contains("has its quorum"), "a cluster that serves is recovered:\n{told}");
+
+        let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("plugin.tar.gz");
         let _ = fs::remove_file(&file);
         let file = file.to_str().context("the folder has a name in UTF-8")?;
         kvnode(&cluster, &["report", "core", "--file", file]).await?;

@@ -71,14 +71,24 @@ pub enum ClusterCommand {
     Members(Targets),
     /// Say why nothing happens: what is waited for and what is not as it should be, each with what to do.
     Explain(ExplainArgs),
+    /// Show the steps that are left of the work on a cluster, each with the margin of the quorum.
+    Plan(ExplainArgs),
     /// Back a cluster up now, as its schedule does or to a place of your choice.
     Backup(BackupArgs),
+    /// Make a new cluster with the data of a backup.
+    Restore(RestoreArgs),
+    /// Save the data of a cluster in a file of this machine, and verify it.
+    Snapshot(SnapshotArgs),
     /// Restart every member, one at a time, the leader last.
     Restart(WorkArgs),
     /// Hand leadership to another member.
     MoveLeader(MoveLeaderArgs),
     /// Give unused space back on every member, the leader last.
     Defrag(WorkArgs),
+    /// Issue the certificates that the operator signs anew.
+    Rotate(RotateArgs),
+    /// Let a cluster whose quorum is lost for good go on from one member, once you have read what would be lost.
+    Recover(RecoverArgs),
     /// Keep the operator from changing a cluster; its status is still kept up to date.
     Pause(PauseArgs),
     /// End a pause.
@@ -137,7 +147,7 @@ pub struct StatusArgs {
     pub watch: bool,
 }
 
-/// Flags of `explain`.
+/// Flags of `explain` and `plan`.
 #[derive(Clone, Debug, Args)]
 pub struct ExplainArgs {
     /// Which cluster.
@@ -154,13 +164,13 @@ pub struct Manner {
     /// Show what would be written, once the API server has agreed to it, and write nothing.
     #[arg(long)]
     pub dry_run: bool,
-    /// Do not ask before clients are cut off.
+    /// Do not ask before clients are cut off or data is given up.
     #[arg(short, long)]
     pub yes: bool,
     /// End at once, and leave the work to the operator.
     #[arg(long)]
     pub no_wait: bool,
-    /// Seconds to follow the work. The operator gives up a restart, a move of leadership or a defragmentation after them.
+    /// Seconds to follow the work. The operator gives up an EtcdOperation after them, but no recovery that was confirmed.
     #[arg(long = "timeout", value_name = "SECONDS", default_value_t = 1_800, value_parser = clap::value_parser!(i64).range(10..=86_400))]
     pub timeout_seconds: i64,
 }
@@ -206,30 +216,92 @@ pub struct BackupArgs {
     pub work: WorkArgs,
     /// The EtcdBackupSchedule whose store and settings to use; its retention counts the backup. Default: the only one that the
     /// cluster has.
-    #[arg(long, value_name = "NAME", conflicts_with = "to")]
+    #[arg(long, value_name = "NAME", conflicts_with = "url")]
     pub schedule: Option<String>,
     /// Where to keep the backup instead: s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH or pvc://CLAIM/PATH.
-    #[arg(long, value_name = "URL")]
-    pub to: Option<String>,
+    #[arg(long = "to", value_name = "URL")]
+    pub url: Option<String>,
     /// How that place is reached.
     #[command(flatten)]
     pub access: StoreAccess,
+}
+
+/// Flags of `restore`.
+#[derive(Clone, Debug, Args)]
+pub struct RestoreArgs {
+    /// Name of the EtcdCluster to make.
+    pub cluster: String,
+    /// The EtcdBackup to begin from. If its cluster still exists, the new one gets members and volumes like that one's.
+    #[arg(long, value_name = "NAME", required_unless_present = "url")]
+    #[arg(conflicts_with_all = ["url", "credentials", "endpoint", "insecure", "region"])]
+    pub backup: Option<String>,
+    /// The stored object to begin from instead, as status.location of a backup shows it.
+    #[arg(long = "from", value_name = "URL")]
+    pub url: Option<String>,
+    /// How that object is reached.
+    #[command(flatten)]
+    pub access: StoreAccess,
+    /// Number of members.
+    #[arg(long)]
+    pub replicas: Option<u8>,
+    /// Size of each volume, for example 8Gi.
+    #[arg(long)]
+    pub size: Option<String>,
+    /// How to go about it.
+    #[command(flatten)]
+    pub manner: Manner,
+}
+
+/// Flags of `snapshot`.
+#[derive(Clone, Debug, Args)]
+pub struct SnapshotArgs {
+    /// Which cluster.
+    #[command(flatten)]
+    pub target: Target,
+    /// File to write; it must not exist.
+    #[arg(value_hint = ValueHint::FilePath)]
+    pub file: PathBuf,
+    /// The member to ask. Default: the leader.
+    #[arg(long)]
+    pub member: Option<String>,
+}
+
+/// Flags of `rotate`.
+#[derive(Clone, Debug, Args)]
+pub struct RotateArgs {
+    /// Which cluster, and how.
+    #[command(flatten)]
+    pub work: WorkArgs,
+    /// Replace the cluster's authorities, too. That takes about ten minutes, once a maintenance window is open.
+    #[arg(long)]
+    pub authorities: bool,
+}
+
+/// Flags of `recover`.
+#[derive(Clone, Debug, Args)]
+pub struct RecoverArgs {
+    /// Which cluster, and how.
+    #[command(flatten)]
+    pub work: WorkArgs,
+    /// The member whose data the cluster goes on with. Default: the one with the newest log.
+    #[arg(long, value_name = "MEMBER")]
+    pub survivor: Option<String>,
 }
 
 /// How the store of a backup is reached, as the fields of an `EtcdBackup`'s store say it.
 #[derive(Clone, Debug, Default, Args)]
 pub struct StoreAccess {
     /// Secret with the credentials. Default: the identity of the Job's service account.
-    #[arg(long, value_name = "SECRET", requires = "to")]
+    #[arg(long, value_name = "SECRET", requires = "url")]
     pub credentials: Option<String>,
     /// URL of a server that is not the public cloud's own.
-    #[arg(long, value_name = "URL", requires = "to")]
+    #[arg(long, value_name = "URL", requires = "url")]
     pub endpoint: Option<String>,
     /// Allow an endpoint that begins with http://: everything crosses the network in clear.
     #[arg(long, requires = "endpoint")]
     pub insecure: bool,
     /// Region of an S3 bucket.
-    #[arg(long, requires = "to")]
+    #[arg(long, requires = "url")]
     pub region: Option<String>,
 }
 

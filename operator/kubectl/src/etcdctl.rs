@@ -15,7 +15,7 @@ use std::process::{ExitCode, ExitStatus, Stdio};
 
 use crds::EtcdCluster;
 use crds::names::{CLIENT_PORT, ClusterNames};
-use k8s_openapi::api::core::v1::{Pod, Secret};
+use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use operator_plan::pki::{CA_CRT, TLS_CRT, TLS_KEY};
 use operator_plan::resources::{MEMBER_CONTAINER, SERVER_TLS_FOLDER};
@@ -55,7 +55,7 @@ pub async fn run(kubernetes: &Kubernetes, args: &EtcdctlArgs) -> Result<ExitCode
 }
 
 /// The ordinal of the member to ask: of the one that was named, or of the leader, or of any.
-fn choose(cluster: &EtcdCluster, names: &ClusterNames, named: Option<&str>) -> Result<u32, Failure> {
+pub fn choose(cluster: &EtcdCluster, names: &ClusterNames, named: Option<&str>) -> Result<u32, Failure> {
     let status = cluster.status.clone().unwrap_or_default();
     let members: Vec<String> = status.members.into_iter().map(|member| member.name).collect();
     let wanted = match named {
@@ -144,17 +144,12 @@ async fn until_ended(command: &mut Command, mut terminated: Signal) -> Result<Ex
 
 /// The certificate for clients of a cluster, as files. The folder is removed with the value.
 async fn certificate(kubernetes: &Kubernetes, cluster: &EtcdCluster) -> Result<TempDir, Failure> {
-    let name = cluster.names().client_secret();
-    let secret = kubernetes.api::<Secret>().get(&name).await;
-    let secret = secret.map_err(|error| Failure::kubernetes(format!("read Secret {name}"), error))?;
-    let data = secret.data.unwrap_or_default();
+    let values = kubernetes.certificate(&cluster.names().client_secret()).await?;
     let private = Permissions::from_mode(0o700);
     let folder = tempfile::Builder::new().prefix("kvnode-").permissions(private).tempdir();
     let folder = folder.map_err(|source| Failure::local("make a temporary folder", source))?;
-    for key in [CA_CRT, TLS_CRT, TLS_KEY] {
-        let value =
-            data.get(key).ok_or_else(|| Failure::Impossible(format!("Secret {name} has no {key}")))?;
-        let written = std::fs::write(folder.path().join(key), &value.0);
+    for (key, value) in [CA_CRT, TLS_CRT, TLS_KEY].into_iter().zip(values) {
+        let written = std::fs::write(folder.path().join(key), value);
         written.map_err(|source| Failure::local("write the client's certificate", source))?;
     }
     Ok(folder)

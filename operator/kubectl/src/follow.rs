@@ -25,6 +25,22 @@ pub async fn follow<K>(
 where
     K: Clone + DeserializeOwned + Debug,
 {
+    Ok(how_far(&follow_object(api, name, limit, &how_far).await?))
+}
+
+/// The same, and gives the object as it was in the end.
+///
+/// # Errors
+/// See [`follow`].
+pub async fn follow_object<K>(
+    api: &Api<K>,
+    name: &str,
+    limit: Duration,
+    how_far: impl Fn(&K) -> Task,
+) -> Result<K, Failure>
+where
+    K: Clone + DeserializeOwned + Debug,
+{
     let deadline = Instant::now() + limit;
     let mut progress = Progress::new();
     let mut last = String::new();
@@ -33,14 +49,16 @@ where
             Ok(object) => {
                 let task = how_far(&object);
                 match task.phase {
-                    Phase::Succeeded => return Ok(task),
+                    Phase::Succeeded => return Ok(object),
                     Phase::Failed => {
                         return Err(Failure::GivenUp { object: task.object, message: task.message });
                     }
                     Phase::Pending | Phase::Running => {}
                 }
                 last = task.message;
-                progress.say(format!("{}: {last}", task.phase.as_str()));
+                let steps = task.steps.map(|(done, total)| format!(" {done}/{total}")).unwrap_or_default();
+                progress.show(task.steps);
+                progress.say(format!("{}{steps}: {last}", task.phase.as_str()));
             }
             // The API server's own word; everything else may pass.
             Err(error @ kube::Error::Api(_)) => {

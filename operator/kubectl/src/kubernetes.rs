@@ -7,10 +7,11 @@ use crds::{EtcdBackup, EtcdBackupSchedule, EtcdCluster, EtcdOperation, EtcdUser}
 use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::api::ListParams;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config, Resource, ResourceExt};
+use operator_plan::pki::{CA_CRT, TLS_CRT, TLS_KEY};
 use serde::de::DeserializeOwned;
 
 use crate::cli::Reach;
@@ -127,6 +128,21 @@ impl Kubernetes {
     /// If they cannot be listed.
     pub async fn clusters_everywhere(&self) -> Result<Vec<EtcdCluster>, Failure> {
         list(&Api::all(self.client()), &ListParams::default()).await
+    }
+
+    /// `ca.crt`, `tls.crt` and `tls.key` of a Secret.
+    ///
+    /// # Errors
+    /// If it cannot be read, or lacks one of them.
+    pub async fn certificate(&self, name: &str) -> Result<[Vec<u8>; 3], Failure> {
+        let secret = self.api::<Secret>().get(name).await;
+        let secret = secret.map_err(|error| Failure::kubernetes(format!("read Secret {name}"), error))?;
+        let mut data = secret.data.unwrap_or_default();
+        let mut take = |key: &str| match data.remove(key) {
+            Some(value) => Ok(value.0),
+            None => Err(Failure::Impossible(format!("Secret {name} has no {key}"))),
+        };
+        Ok([take(CA_CRT)?, take(TLS_CRT)?, take(TLS_KEY)?])
     }
 
     /// All that is shown of one cluster.

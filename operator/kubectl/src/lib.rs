@@ -27,6 +27,7 @@ pub mod limits;
 mod look;
 mod member;
 pub mod report;
+mod snapshot;
 mod terminal;
 pub mod view;
 
@@ -73,7 +74,12 @@ pub async fn dispatch(kubernetes: &Kubernetes, command: ClusterCommand) -> Resul
         ClusterCommand::Status(args) => look::status(kubernetes, &args).await,
         ClusterCommand::Members(args) => look::members(kubernetes, &args).await,
         ClusterCommand::Explain(args) => look::explain(kubernetes, &args).await,
+        ClusterCommand::Plan(args) => look::plan(kubernetes, &args).await,
         ClusterCommand::Backup(args) => change::backup(kubernetes, &args).await,
+        ClusterCommand::Restore(args) => change::restore(kubernetes, &args).await,
+        ClusterCommand::Snapshot(args) => snapshot::run(kubernetes, &args).await,
+        ClusterCommand::Rotate(args) => change::rotate(kubernetes, &args).await,
+        ClusterCommand::Recover(args) => change::recover(kubernetes, &args).await,
         ClusterCommand::Restart(args) => {
             change::on_every_member(kubernetes, &args, OperationKind::Restart).await
         }

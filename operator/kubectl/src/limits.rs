@@ -22,6 +22,11 @@ pub const TICK_INTERVAL: Duration = Duration::from_millis(120);
 /// How long a finished `EtcdOperation` that the plugin made is kept: long enough to ask the next day how it went.
 pub const OPERATION_KEPT_SECONDS: i64 = 2 * 86_400;
 
+/// How long a member may take to begin a snapshot, or pause in it. One that works sends without a pause.
+pub const SNAPSHOT_STALL: Duration = Duration::from_secs(30);
+/// Bytes of a snapshot that are read back at once: enough that the calls cost less than the checksum.
+pub const READ_BYTES: usize = 64 << 10;
+
 /// How long a completion may take. A shell shows nothing until it is there.
 pub const COMPLETION_DEADLINE: Duration = Duration::from_secs(2);
 

@@ -1,4 +1,4 @@
-//! The commands that only look: `status`, `members` and `explain`.
+//! The commands that only look: `status`, `members`, `explain` and `plan`.
 
 use std::process::ExitCode;
 
@@ -13,7 +13,7 @@ use crate::kubernetes::Kubernetes;
 use crate::limits;
 use crate::terminal::{say, say_anew};
 use crate::view::status::Health;
-use crate::view::{Seen, show_clusters, show_explanation, show_members, show_status};
+use crate::view::{Seen, show_clusters, show_explanation, show_members, show_plan, show_status};
 
 /// Shows clusters, or one of them with its members.
 pub async fn status(kubernetes: &Kubernetes, args: &StatusArgs) -> Result<ExitCode, Failure> {
@@ -58,6 +58,12 @@ pub async fn explain(kubernetes: &Kubernetes, args: &ExplainArgs) -> Result<Exit
     let seen = kubernetes.see(kubernetes.cluster(&args.target.cluster).await?).await?;
     say(&show_explanation(&seen, args.output)?);
     Ok(exit_code(&[seen]))
+}
+
+/// Shows the steps that are left.
+pub async fn plan(kubernetes: &Kubernetes, args: &ExplainArgs) -> Result<ExitCode, Failure> {
+    say(&show_plan(&kubernetes.cluster(&args.target.cluster).await?, args.output)?);
+    Ok(ExitCode::SUCCESS)
 }
 
 async fn wanted(kubernetes: &Kubernetes, targets: &Targets) -> Result<Vec<EtcdCluster>, Failure> {

@@ -11,6 +11,9 @@ use crate::limits;
 /// Moves to the upper left corner and clears what is there.
 const CLEAR: &[u8] = b"\x1b[H\x1b[2J";
 
+const WITHOUT_BAR: &str = "{spinner} {elapsed} {wide_msg}";
+const WITH_BAR: &str = "{spinner} {elapsed} {bar:20} {percent:>3}% {wide_msg}";
+
 /// Writes text to standard output.
 pub fn say(text: &str) {
     // A reader that has gone away has seen enough.
@@ -59,12 +62,19 @@ pub struct Progress {
 impl Progress {
     /// Nothing was said yet.
     pub fn new() -> Self {
-        let line = ProgressBar::new_spinner();
-        if let Ok(style) = ProgressStyle::with_template("{spinner} {elapsed} {wide_msg}") {
-            line.set_style(style);
-        }
+        let line = ProgressBar::new_spinner().with_style(style(WITHOUT_BAR));
         line.enable_steady_tick(limits::TICK_INTERVAL);
         Self { line, said: String::new() }
+    }
+
+    /// Shows a bar where it is known how much is done of how much.
+    pub fn show(&self, share: Option<(u64, u64)>) {
+        if share.is_some() != self.line.length().is_some() {
+            self.line.set_style(style(if share.is_some() { WITH_BAR } else { WITHOUT_BAR }));
+        }
+        let Some((done, total)) = share else { return self.line.unset_length() };
+        self.line.set_length(total);
+        self.line.set_position(done);
     }
 
     /// Says how it goes now.
@@ -80,8 +90,29 @@ impl Progress {
     }
 }
 
+fn style(template: &str) -> ProgressStyle {
+    ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_spinner())
+}
+
 impl Drop for Progress {
     fn drop(&mut self) {
         self.line.finish_and_clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn there_is_a_bar_for_as_long_as_the_whole_is_known() {
+        assert!(
+            [WITH_BAR, WITHOUT_BAR].iter().all(|template| ProgressStyle::with_template(template).is_ok())
+        );
+        let progress = Progress::new();
+        progress.show(Some((2, 5)));
+        assert_eq!((progress.line.position(), progress.line.length()), (2, Some(5)));
+        progress.show(None);
+        assert_eq!(progress.line.length(), None);
     }
 }

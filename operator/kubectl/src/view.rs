@@ -1,14 +1,18 @@
 //! What the commands print: what `operator-view` makes of clusters, as text, JSON or YAML.
 
+use crds::EtcdCluster;
 use jiff::Timestamp;
 use serde::Serialize;
 
 use crate::cli::{Format, Targets};
 use crate::failure::Failure;
 use members::Member;
+use plan::Plan;
 use status::Status;
 
-pub use operator_view::{Namespaces, Seen, Width, explain, figures, members, status, task};
+pub use operator_view::{
+    Namespaces, Seen, Width, evidence, explain, figures, members, plan, status, table, task,
+};
 
 /// The screen of one cluster.
 ///
@@ -45,6 +49,15 @@ pub fn show_members(seen: &[Seen], targets: &Targets) -> Result<String, Failure>
 pub fn show_explanation(seen: &Seen, output: Option<Format>) -> Result<String, Failure> {
     let findings = explain::explain(seen);
     render(&findings, output, |_| explain::text(seen, &findings))
+}
+
+/// The steps that are left.
+///
+/// # Errors
+/// See [`show_status`].
+pub fn show_plan(cluster: &EtcdCluster, output: Option<Format>) -> Result<String, Failure> {
+    let plan = Plan::of(cluster);
+    render(&plan, output, |_| plan.text())
 }
 
 fn namespaces(targets: &Targets) -> Namespaces {

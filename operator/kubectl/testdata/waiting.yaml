@@ -22,6 +22,8 @@ items:
     leader: core-0
     endpoint: https://core-client.db.svc:2379
     certificatesExpire: "2027-03-01"
+    operation: {type: ScaleUp, startedAt: "2026-12-21T11:18:00Z", progress: {done: 6, total: 9, percent: 66, since: "2026-12-21T11:19:00Z"}}
+    waiting: {reason: ScalingUp, message: "waiting for learner core-3 to catch up with the leader", since: "2026-12-21T11:19:18Z"}
     conditions:
     - {type: Ready, status: "False", reason: ScalingUp, message: "waiting for learner core-3 to catch up with the leader (since 2026-12-21T11:19:18Z)", observedGeneration: 5, lastTransitionTime: "2026-12-21T11:18:00Z"}
     - {type: Available, status: "True", reason: QuorumAvailable, message: a linearizable read was answered, observedGeneration: 5, lastTransitionTime: "2026-12-01T08:01:00Z"}

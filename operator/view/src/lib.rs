@@ -14,9 +14,11 @@ use kube::ResourceExt;
 
 use figures::Figures;
 
+pub mod evidence;
 pub mod explain;
 pub mod figures;
 pub mod members;
+pub mod plan;
 pub mod status;
 pub mod table;
 pub mod task;

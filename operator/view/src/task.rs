@@ -4,6 +4,7 @@ use crds::backup::BackupPhase;
 use crds::cluster::EtcdClusterStatus;
 use crds::conditions::{ConditionStatus, ConditionType, find, is};
 use crds::operation::OperationPhase;
+use crds::progress::Progress;
 use crds::{EtcdBackup, EtcdCluster, EtcdOperation, EtcdUser, Reason};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
@@ -51,6 +52,13 @@ pub struct Task {
     pub reason: Option<Reason>,
     /// Why it is no further. Servers of others have a part in these words, and programs show them as they are.
     pub message: String,
+    /// Steps that are done, and steps in all, where the object counts them.
+    #[serde(skip)]
+    pub steps: Option<(u64, u64)>,
+}
+
+fn steps(progress: &Progress) -> (u64, u64) {
+    (progress.done.into(), progress.total.into())
 }
 
 impl Task {
@@ -77,7 +85,8 @@ impl Task {
             Some(OperationPhase::Failed) => Phase::Failed,
         };
         let conditions = status.map(|status| status.conditions.as_slice()).unwrap_or_default();
-        Self::new("EtcdOperation", &operation.metadata, phase, conditions)
+        let steps = status.and_then(|status| status.progress.as_ref()).map(steps);
+        Self { steps, ..Self::new("EtcdOperation", &operation.metadata, phase, conditions) }
     }
 
     /// A user: it is done while its condition says that it is ready.
@@ -99,7 +108,19 @@ impl Task {
             true => Phase::Succeeded,
             false => Phase::Running,
         };
-        Self::new("EtcdCluster", &cluster.metadata, phase, conditions)
+        let steps = status.and_then(|status| status.operation.as_ref()).map(|work| steps(&work.progress));
+        Self { steps, ..Self::new("EtcdCluster", &cluster.metadata, phase, conditions) }
+    }
+
+    /// A cluster that was just made: the work is done when it is ready, and has failed when waiting does not help.
+    pub fn of_new_cluster(cluster: &EtcdCluster) -> Self {
+        let task = Self::until(cluster, ConditionType::Ready);
+        let stalled =
+            cluster.status.as_ref().and_then(|status| find(&status.conditions, ConditionType::Stalled));
+        match stalled.filter(|stalled| stalled.status == ConditionStatus::True.as_str()) {
+            Some(stalled) => Self { phase: Phase::Failed, message: plain(&stalled.message), ..task },
+            None => task,
+        }
     }
 
     fn new(kind: &str, metadata: &ObjectMeta, phase: Phase, conditions: &[Condition]) -> Self {
@@ -111,6 +132,7 @@ impl Task {
             since: metadata.creation_timestamp.as_ref().map(|time| time.0),
             reason: ready.and_then(|condition| Reason::named(&condition.reason)),
             message: message.unwrap_or_else(|| "the operator has not looked at it yet".to_owned()),
+            steps: None,
         }
     }
 

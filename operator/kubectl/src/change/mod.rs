@@ -4,8 +4,8 @@ use std::fmt::Debug;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crds::operation::OperationKind;
-use crds::{EtcdBackupSchedule, EtcdCluster};
+use crds::operation::{CertificateScope, OperationKind};
+use crds::{EtcdBackup, EtcdBackupSchedule, EtcdCluster};
 use jiff::Timestamp;
 use k8s_openapi::NamespaceResourceScope;
 use kube::api::{ListParams, Patch, PatchParams, PostParams};
@@ -13,17 +13,20 @@ use kube::{Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::cli::{BackupArgs, Manner, MoveLeaderArgs, PauseArgs, Target, WorkArgs};
+use crate::cli::{BackupArgs, Manner, MoveLeaderArgs, PauseArgs, RestoreArgs, RotateArgs, Target, WorkArgs};
 use crate::failure::Failure;
 use crate::follow::follow;
 use crate::kubernetes::{Kubernetes, list};
 use crate::limits;
 use crate::terminal::{confirm, say};
-use crate::view::task::Task;
+use crate::view::task::{Phase, Task};
 use crate::view::yaml;
 use objects::Wish;
 
 pub mod objects;
+mod recover;
+
+pub use recover::recover;
 
 /// Who writes, as the API server records it for each field.
 const FIELD_MANAGER: &str = "kubectl-kvnode";
@@ -35,7 +38,7 @@ const FIELD_MANAGER: &str = "kubectl-kvnode";
 pub async fn backup(kubernetes: &Kubernetes, args: &BackupArgs) -> Result<ExitCode, Failure> {
     let WorkArgs { target: Target { cluster: name }, manner } = &args.work;
     let cluster = kubernetes.cluster(name).await?;
-    let backup = match &args.to {
+    let backup = match &args.url {
         Some(url) => objects::backup_to(&cluster, url, &args.access)?,
         None => {
             let mut schedules: Vec<EtcdBackupSchedule> =
@@ -46,6 +49,45 @@ pub async fn backup(kubernetes: &Kubernetes, args: &BackupArgs) -> Result<ExitCo
         }
     };
     create(kubernetes, &backup, *manner, Task::of_backup).await
+}
+
+/// Makes a cluster that begins from a backup.
+///
+/// # Errors
+/// If the backup is of no use, the cluster cannot be made, or waiting for it does not help.
+pub async fn restore(kubernetes: &Kubernetes, args: &RestoreArgs) -> Result<ExitCode, Failure> {
+    let mut former = None;
+    // The source of a cluster cannot be corrected later.
+    if let Some(name) = &args.backup {
+        let backup = kubernetes.api::<EtcdBackup>().get(name).await;
+        let backup = backup.map_err(|error| Failure::kubernetes(format!("read EtcdBackup {name}"), error))?;
+        if Task::of_backup(&backup).phase == Phase::Failed {
+            return Err(Failure::Impossible(format!("EtcdBackup {name} has failed; name another one")));
+        }
+        let of = &backup.spec.cluster_ref.name;
+        let found = kubernetes.api::<EtcdCluster>().get_opt(of).await;
+        former = found.map_err(|error| Failure::kubernetes(format!("read EtcdCluster {of}"), error))?;
+    }
+    create(kubernetes, &objects::restored(args, former.as_ref())?, args.manner, Task::of_new_cluster).await
+}
+
+/// Has certificates issued anew.
+///
+/// # Errors
+/// If that cannot be asked for, or is given up.
+pub async fn rotate(kubernetes: &Kubernetes, args: &RotateArgs) -> Result<ExitCode, Failure> {
+    let WorkArgs { target, manner } = &args.work;
+    let cluster = kubernetes.cluster(&target.cluster).await?;
+    let mut operation =
+        objects::operation(&cluster, OperationKind::RotateCertificates, None, manner.timeout_seconds)?;
+    if args.authorities {
+        ask(
+            &format!("clients of {} that do not read their Secret again are cut off", target.cluster),
+            *manner,
+        )?;
+        operation.spec.certificates = Some(CertificateScope::Authorities);
+    }
+    create(kubernetes, &operation, *manner, Task::of_operation).await
 }
 
 /// Has the operator work on every member, one after the other.
@@ -105,8 +147,7 @@ pub async fn hibernate(
         && !manner.no_wait
     {
         let how_far = |cluster: &EtcdCluster| Task::until(cluster, state);
-        let task = follow(&kubernetes.api(), name, limit(*manner), how_far).await?;
-        say(&format!("{}: {}\n", task.object, task.message));
+        tell(&follow(&kubernetes.api(), name, limit(*manner), how_far).await?);
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -136,6 +177,20 @@ where
     K: Resource<Scope = NamespaceResourceScope> + Serialize + DeserializeOwned + Clone + Debug,
     K::DynamicType: Default,
 {
+    if let Some(name) = make(kubernetes, object, manner).await?
+        && !manner.no_wait
+    {
+        tell(&follow(&kubernetes.api(), &name, limit(manner), how_far).await?);
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Makes an object and gives its name. A dry run prints the object, and gives none.
+async fn make<K>(kubernetes: &Kubernetes, object: &K, manner: Manner) -> Result<Option<String>, Failure>
+where
+    K: Resource<Scope = NamespaceResourceScope> + Serialize + DeserializeOwned + Clone + Debug,
+    K::DynamicType: Default,
+{
     let api = kubernetes.api::<K>();
     let kind = K::kind(&K::DynamicType::default()).into_owned();
     let params = PostParams { dry_run: manner.dry_run, field_manager: Some(FIELD_MANAGER.to_owned()) };
@@ -143,15 +198,16 @@ where
     let made = made.map_err(|error| Failure::kubernetes(format!("create an {kind}"), error))?;
     if manner.dry_run {
         say(&yaml(object)?);
-        return Ok(ExitCode::SUCCESS);
+        return Ok(None);
     }
     let name = made.name_any();
     say(&format!("{kind} {name} created\n"));
-    if !manner.no_wait {
-        let task = follow(&api, &name, limit(manner), how_far).await?;
-        say(&format!("{}: {}\n", task.object, task.message));
-    }
-    Ok(ExitCode::SUCCESS)
+    Ok(Some(name))
+}
+
+/// Says how work has ended.
+fn tell(task: &Task) {
+    say(&format!("{}: {}\n", task.object, task.message));
 }
 
 /// How long work is followed.
@@ -159,7 +215,7 @@ fn limit(manner: Manner) -> Duration {
     Duration::from_secs(manner.timeout_seconds.unsigned_abs()) + limits::FOLLOW_MARGIN
 }
 
-/// Asks before clients are cut off, unless nothing is written or the user has agreed before.
+/// Asks before clients are cut off or data is given up, unless nothing is written or the user has agreed before.
 fn ask(consequence: &str, manner: Manner) -> Result<(), Failure> {
     if manner.dry_run || manner.yes { Ok(()) } else { confirm(consequence) }
 }

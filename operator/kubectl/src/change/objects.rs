@@ -13,7 +13,7 @@ use operator_plan::backup::of_schedule;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use crate::cli::StoreAccess;
+use crate::cli::{RestoreArgs, StoreAccess};
 use crate::failure::Failure;
 use crate::limits;
 
@@ -57,6 +57,54 @@ pub fn backup_to(cluster: &EtcdCluster, url: &str, access: &StoreAccess) -> Resu
     let name = cluster.name_any();
     let spec = with_defaults(json!({"clusterRef": {"name": name}, "store": store(url, access)?}))?;
     Ok(EtcdBackup { metadata: metadata(&name, &format!("{name}-")), spec, status: None })
+}
+
+/// The fields of a spec that say what members need to run with the cluster's data. The others say who reaches a cluster and what
+/// becomes of it, which a copy must not take over.
+const OF_MEMBERS: [&str; 10] = [
+    "replicas",
+    "version",
+    "image",
+    "imagePullSecrets",
+    "storage",
+    "resources",
+    "options",
+    "scheduling",
+    "podTemplate",
+    "jobTemplate",
+];
+
+/// A cluster that begins from a backup. `former` is the cluster of that backup, if it exists.
+///
+/// # Errors
+/// If the URL names no stored object, or a flag does not fit to it.
+pub fn restored(args: &RestoreArgs, former: Option<&EtcdCluster>) -> Result<EtcdCluster, Failure> {
+    let source = match &args.url {
+        Some(url) => stored_object(url, &args.access)?,
+        None => json!({"backupRef": {"name": args.backup}}),
+    };
+    let mut spec = json!({"bootstrap": {"fromBackup": source}});
+    let former = json!(former.map(|former| &former.spec));
+    for (field, value) in OF_MEMBERS.iter().filter_map(|field| Some((*field, former.get(field)?))) {
+        spec[field] = value.clone();
+    }
+    if let Some(replicas) = args.replicas {
+        spec["replicas"] = json!(replicas);
+    }
+    if let Some(size) = &args.size {
+        spec["storage"]["size"] = json!(size);
+    }
+    Ok(EtcdCluster::new(&args.cluster, with_defaults(spec)?))
+}
+
+/// The store and the key that a URL names.
+fn stored_object(url: &str, access: &StoreAccess) -> Result<Value, Failure> {
+    match url.splitn(4, '/').nth(3).filter(|key| !key.is_empty() && !key.ends_with('/')) {
+        Some(key) => Ok(json!({"store": store(url.strip_suffix(key).unwrap_or(url), access)?, "key": key})),
+        None => Err(Failure::Impossible(format!(
+            "{url} names no stored object; give its whole URL, such as s3://BUCKET/PATH/FILE"
+        ))),
+    }
 }
 
 /// The schedule to take, if there is a single one or one was named.

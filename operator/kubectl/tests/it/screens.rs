@@ -7,7 +7,9 @@ use clap::Parser;
 use jiff::Timestamp;
 use kubectl_kvnode::cli::{Cli, ClusterCommand, Command};
 use kubectl_kvnode::view::figures::Figures;
-use kubectl_kvnode::view::{Seen, show_clusters, show_explanation, show_members, show_status};
+use kubectl_kvnode::view::{
+    Seen, evidence, show_clusters, show_explanation, show_members, show_plan, show_status,
+};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -63,6 +65,14 @@ fn answer(seen: &Seen, command: &str) -> String {
         ClusterCommand::Status(args) => show_clusters(all, &args.targets),
         ClusterCommand::Members(targets) => show_members(all, &targets),
         ClusterCommand::Explain(args) => show_explanation(seen, args.output),
+        ClusterCommand::Plan(args) => show_plan(&seen.cluster, args.output),
+        // What it shows before it asks.
+        ClusterCommand::Recover(_) => Ok(seen
+            .operations
+            .iter()
+            .filter_map(|it| it.status.as_ref()?.evidence.as_ref())
+            .map(evidence::text)
+            .collect()),
         command => panic!("{command:?} shows nothing"),
     };
     anstream::adapter::strip_str(&shown.unwrap()).to_string()
@@ -100,4 +110,9 @@ fn a_cluster_without_quorum() {
 #[test]
 fn a_cluster_that_no_operator_has_seen() {
     check("new");
+}
+
+#[test]
+fn clusters_that_change_and_one_that_is_to_be_recovered() {
+    ["restored", "shrinking", "rolling", "lost"].into_iter().for_each(check);
 }

@@ -1,0 +1,16 @@
+# A cluster whose first restarted member is on its way back.
+apiVersion: v1
+kind: List
+items:
+- apiVersion: kvnode.io/v1alpha1
+  kind: EtcdCluster
+  metadata: {name: core, namespace: db, generation: 2}
+  spec: {replicas: 3}
+  status:
+    observedGeneration: 2
+    operation: {type: Roll, startedAt: "2026-12-21T11:18:00Z", progress: {done: 1, total: 3, percent: 33, since: "2026-12-21T11:19:00Z"}}
+    waiting: {reason: WaitingForPod, message: "waiting for pod core-2 to start", since: "2026-12-21T11:19:18Z"}
+    members:
+    - {name: core-0, id: a0, role: Leader, learner: false, healthy: "True"}
+    - {name: core-1, id: a1, role: Follower, learner: false, healthy: "True"}
+    - {name: core-2, id: a2, role: Unknown, learner: false, healthy: "Unknown"}
