@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crds::{EtcdBackup, EtcdCluster, EtcdUser};
 
-use crate::pki;
+use crate::pki::{self, Role, Source};
 use crate::resources::store_secrets;
 use crate::user::secret_names;
 
@@ -42,8 +42,11 @@ pub fn wanted_user_secrets(user: &EtcdUser, cluster: Option<&EtcdCluster>) -> Ve
     if wanted.is_empty() || user.metadata.deletion_timestamp.is_some() {
         return Vec::new();
     }
-    if let Some(cluster) = cluster.filter(|cluster| cluster.spec.tls.is_none()) {
-        wanted.extend([cluster.names().operator_secret(), cluster.names().ca_secret()]);
+    if let Some(cluster) = cluster {
+        let names = cluster.names();
+        let is_signed = pki::source(cluster.spec.tls.as_ref(), &names, Role::Client) == Source::Operator;
+        wanted.push(names.operator_secret());
+        wanted.extend(is_signed.then(|| names.ca_secret()));
     }
     wanted
 }

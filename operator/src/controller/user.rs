@@ -210,7 +210,9 @@ async fn issue_credentials(
 ) -> Result<(), PassError> {
     let certificate = match &issue.certificate {
         Part::Kept(certificate) => certificate.clone(),
-        Part::New(request) => ReadyCertificate::in_secret(&sign(request, &cluster.names, &observed.secrets)?),
+        Part::New(request) => {
+            Some(ReadyCertificate::in_secret(&sign(request, &cluster.names, &observed.secrets)?))
+        }
     };
     let login = match &issue.login {
         Part::Kept(login) => login.clone(),

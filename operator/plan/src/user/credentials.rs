@@ -6,7 +6,7 @@
 use crds::conditions::whole_seconds;
 use crds::names::{CERTIFICATES_SINCE_ANNOTATION, CREDENTIALS_SINCE_ANNOTATION};
 use crds::user::{Credential, SecretLayout};
-use crds::{EtcdCluster, Reason};
+use crds::{EtcdCluster, EtcdUser, Reason};
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
@@ -25,7 +25,7 @@ use crate::pki::{
 /// What is issued, and what stays. The shell signs and draws the password.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Issue {
-    pub certificate: Part<ReadyCertificate, Box<IssueRequest>>,
+    pub certificate: Part<Option<ReadyCertificate>, Box<IssueRequest>>,
     /// The name and password, where the user has one; a new one is for the user of this name.
     pub login: Part<Option<Login>, String>,
     /// Why something is issued.
@@ -50,7 +50,7 @@ impl Issue {
     pub fn secrets(
         &self,
         observed: &ObservedUser,
-        certificate: ReadyCertificate,
+        certificate: Option<ReadyCertificate>,
         login: Option<Login>,
     ) -> Vec<Secret> {
         let credentials = Credentials { certificate, authority: self.authority.clone(), login };
@@ -62,16 +62,14 @@ impl Issue {
 
 /// The next step to good credentials.
 pub(super) enum Next {
-    /// They are good: the Secrets as they should be, and when the certificate expires.
-    Good(Vec<Secret>, Timestamp),
+    /// They are good: the Secrets as they should be, and when the certificate in them expires.
+    Good(Vec<Secret>, Option<Timestamp>),
     /// Something has to be done first.
     Act(UserAction),
 }
 
-/// The authority that signs the certificates of a cluster's clients, and whom those trust.
+/// The authority that signs the certificates of a cluster's clients.
 struct Authority {
-    /// Bundle of the authorities that clients trust, PEM.
-    trusted: Vec<u8>,
     /// The present authority, DER.
     present: Vec<u8>,
     /// The present authority with its key.
@@ -96,102 +94,126 @@ pub(super) fn next(observed: &ObservedUser, cluster: &EtcdCluster, rights: &Righ
         );
         return Err(Outcome::no(Reason::ObjectNotOwned, message));
     }
-    let authority = authority(observed, cluster)?;
     let held = layout::read(user, &observed.secrets);
-    let certificate = certificate(observed, cluster, &authority, held.as_ref())?;
+    let names = cluster.names();
+    let is_signed = source(cluster.spec.tls.as_ref(), &names, Role::Client) == Source::Operator;
+    if !is_signed {
+        does_without_certificate(user, cluster, held.as_ref())?;
+    }
+    let (operator, shown) = checked(observed, &names.operator_secret())?;
+    let trusted = value(operator, CA_CRT);
+    let certificate = match is_signed {
+        true => {
+            let (own, present) = checked(observed, &names.ca_secret())?;
+            let (spreads, pair) = (shown.anchor != present.anchor, ReadyCertificate::in_secret(own));
+            let authority = Authority { present: present.anchor, pair, spreads };
+            certificate(observed, cluster, authority, &trusted, held.as_ref())?
+        }
+        false => Certificate::Stays(None),
+    };
     let former = held.as_ref().and_then(|held| held.login.as_ref());
     let login = login(observed, cluster, rights, former);
     match (certificate, login, held) {
-        (Certificate::Good(chain), None, Some(held)) => {
+        (Certificate::Stays(expires), None, Some(held)) => {
             if let Some(user) = outlived(observed, rights, held.login.as_ref()) {
                 return Ok(Next::Act(UserAction::DeleteUser { user }));
             }
-            let secrets = layout::write(user, cluster, &authority.trusted, &held);
-            Ok(Next::Good(secrets, chain.not_after))
+            let secrets = layout::write(user, cluster, &trusted, &held);
+            Ok(Next::Good(secrets, expires))
         }
         (certificate, login, held) => {
-            Ok(Next::Act(UserAction::Issue(Box::new(issue(observed, authority, certificate, login, held)))))
+            Ok(Next::Act(UserAction::Issue(Box::new(issue(observed, trusted, certificate, login, held)))))
         }
     }
 }
 
 fn issue(
     observed: &ObservedUser,
-    authority: Authority,
+    trusted: Vec<u8>,
     certificate: Certificate,
     login: Option<String>,
     held: Option<Credentials>,
 ) -> Issue {
-    let why = match &certificate {
-        Certificate::Due(why) => why.clone(),
-        Certificate::Good(_) => "another password is made".to_owned(),
-    };
-    let has_authority = observed.user.spec.layout == SecretLayout::Kamaji;
-    let (former, kept) = match held {
-        Some(Credentials { certificate, authority, login }) => (Some((certificate, authority)), login),
-        None => (None, None),
-    };
-    let login = login.map_or(Part::Kept(kept), Part::New);
-    match (certificate, former) {
-        (Certificate::Good(_), Some((kept, signer))) => {
-            Issue { certificate: Part::Kept(kept), login, why, authority: signer, trusted: authority.trusted }
+    let held = held.unwrap_or_default();
+    let login = login.map_or(Part::Kept(held.login), Part::New);
+    match certificate {
+        Certificate::Stays(_) => {
+            let why = "another password is made".to_owned();
+            Issue {
+                certificate: Part::Kept(held.certificate),
+                login,
+                why,
+                authority: held.authority,
+                trusted,
+            }
         }
-        (Certificate::Good(_) | Certificate::Due(_), _) => Issue {
+        Certificate::Due { why, signer } => Issue {
             certificate: Part::New(Box::new(request(observed, why.clone()))),
             login,
             why,
-            authority: has_authority.then_some(authority.pair),
-            trusted: authority.trusted,
+            authority: (observed.user.spec.layout == SecretLayout::Kamaji).then_some(signer),
+            trusted,
         },
     }
 }
 
-fn authority(observed: &ObservedUser, cluster: &EtcdCluster) -> Result<Authority, Outcome> {
-    let names = cluster.names();
-    if source(cluster.spec.tls.as_ref(), &names, Role::Client) != Source::Operator {
-        let message = format!(
-            "the operator signs nothing that the members of EtcdCluster {} trust (spec.tls), so it can issue no \
-             certificate; create another EtcdUser with credential None, and issue a certificate for clients with the \
+/// Where the operator signs no certificate, a password goes with one that the program has. A certificate that the operator issued
+/// before is not taken from programs: as long as it is in the Secret, the former authority stays in use.
+fn does_without_certificate(
+    user: &EtcdUser,
+    cluster: &EtcdCluster,
+    held: Option<&Credentials>,
+) -> Result<(), Outcome> {
+    let next_step = match (user.spec.credential, held.and_then(|held| held.certificate.as_ref())) {
+        (Credential::Password, None) => return Ok(()),
+        (Credential::Password, Some(_)) => format!(
+            "give the programs a certificate of your own, then delete Secret {}: it comes back with a password alone",
+            secret_names(user).concat()
+        ),
+        (Credential::Certificate | Credential::None, _) => format!(
+            "create another EtcdUser with credential Password, or with credential None and a certificate of your own with the \
              common name {}",
-            names.cluster(),
-            name(&observed.user)
-        );
-        return Err(Outcome::no(Reason::InvalidSpec, message));
-    }
-    let checked = |secret: String| {
-        let found = observed.secrets.get(&secret);
-        let chain = found.and_then(|found| check(found, &Purpose::default(), observed.now).ok());
-        found.zip(chain).ok_or_else(|| {
-            Outcome::no(Reason::SecretMissing, format!("Secret {secret} has no good certificate yet"))
-        })
+            name(user)
+        ),
     };
-    let (operator, shown) = checked(names.operator_secret())?;
-    let (own, present) = checked(names.ca_secret())?;
-    Ok(Authority {
-        trusted: value(operator, CA_CRT),
-        spreads: shown.anchor != present.anchor,
-        present: present.anchor,
-        pair: ReadyCertificate::in_secret(own),
+    let message = format!(
+        "the operator signs nothing that the members of EtcdCluster {} trust (spec.tls), so it can issue no certificate; {next_step}",
+        cluster.names().cluster()
+    );
+    Err(Outcome::no(Reason::InvalidSpec, message))
+}
+
+/// A Secret of the cluster with its certificate.
+fn checked<'a>(observed: &'a ObservedUser, secret: &str) -> Result<(&'a Secret, Chain), Outcome> {
+    let found = observed.secrets.get(secret);
+    let chain = found.and_then(|found| check(found, &Purpose::default(), observed.now).ok());
+    found.zip(chain).ok_or_else(|| {
+        Outcome::no(Reason::SecretMissing, format!("Secret {secret} has no good certificate yet"))
     })
 }
 
 enum Certificate {
-    Good(Chain),
-    /// It has to be issued, for this reason.
-    Due(String),
+    /// It is good until then, or there is none and none is issued.
+    Stays(Option<Timestamp>),
+    /// It has to be issued, for this reason and by this authority.
+    Due { why: String, signer: ReadyCertificate },
 }
 
 fn certificate(
     observed: &ObservedUser,
     cluster: &EtcdCluster,
-    authority: &Authority,
+    authority: Authority,
+    trusted: &[u8],
     held: Option<&Credentials>,
 ) -> Result<Certificate, Outcome> {
     let purpose = Purpose { usages: vec![Usage::Client], ..Purpose::default() };
-    let checked = held.map(|held| check(&as_secret(held, &authority.trusted), &purpose, observed.now));
+    let shown = held.and_then(|held| held.certificate.clone());
+    let checked = shown.map(|shown| check(&as_secret(shown, trusted), &purpose, observed.now));
     if authority.spreads {
         return match checked {
-            Some(Ok(chain)) => Ok(Certificate::Good(chain)),
+            Some(Ok(chain)) => Ok(Certificate::Stays(Some(chain.not_after))),
+            // Programs with a password and a certificate of their own have to hear of the new authority, too.
+            None if held.is_some() => Ok(Certificate::Stays(None)),
             Some(Err(_)) | None => {
                 let message = "the cluster's authority was replaced; the certificate is issued once all members trust the \
                                new one, in some minutes";
@@ -199,23 +221,23 @@ fn certificate(
             }
         };
     }
+    let due = |why: String| Certificate::Due { why, signer: authority.pair };
     let chain = match checked {
         Some(Ok(chain)) => chain,
-        Some(Err(problem)) => return Ok(Certificate::Due(problem.to_string())),
-        None => return Ok(Certificate::Due("there is none".to_owned())),
+        Some(Err(problem)) => return Ok(due(problem.to_string())),
+        None => return Ok(due("there is none".to_owned())),
     };
     if chain.anchor != authority.present {
-        return Ok(Certificate::Due("the cluster's authority was replaced".to_owned()));
+        return Ok(due("the cluster's authority was replaced".to_owned()));
     }
     let since =
         [asked_since(&observed.user.metadata), moment(&cluster.metadata, CERTIFICATES_SINCE_ANNOTATION)];
     let aged = since.into_iter().find_map(|since| aged(&chain, since, observed.now));
-    Ok(aged.map_or(Certificate::Good(chain), Certificate::Due))
+    Ok(aged.map_or(Certificate::Stays(Some(chain.not_after)), due))
 }
 
 /// A certificate as Secrets of clusters have it.
-fn as_secret(held: &Credentials, trusted: &[u8]) -> Secret {
-    let ReadyCertificate { certificate, key } = held.certificate.clone();
+fn as_secret(ReadyCertificate { certificate, key }: ReadyCertificate, trusted: &[u8]) -> Secret {
     let data = [(CA_CRT, trusted.to_vec()), (TLS_CRT, certificate), (TLS_KEY, key)];
     let data = data.map(|(key, value)| (key.to_owned(), ByteString(value)));
     Secret { data: Some(data.into()), ..Secret::default() }

@@ -26,9 +26,10 @@ const USERNAME: &str = "username";
 const PASSWORD: &str = "password";
 
 /// What a program connects with.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Credentials {
-    pub certificate: ReadyCertificate,
+    /// A user with a password has none where the operator signs none: its programs show one of their own.
+    pub certificate: Option<ReadyCertificate>,
     /// The authority that signed it, where the layout has it.
     pub authority: Option<ReadyCertificate>,
     /// The name and password, where the user has one.
@@ -74,7 +75,7 @@ fn certificate_keys(layout: SecretLayout) -> [&'static str; 2] {
     }
 }
 
-/// The credentials in the Secrets of a user; `None` if there are none, or not whole.
+/// The credentials in the Secrets of a user; `None` if no part of them is whole.
 pub(super) fn read(user: &EtcdUser, secrets: &BTreeMap<String, Secret>) -> Option<Credentials> {
     let secret = secrets.get(secret_names(user).first()?)?;
     let bytes = |key: &str| Some(value(secret, key)).filter(|value| !value.is_empty());
@@ -89,8 +90,8 @@ pub(super) fn read(user: &EtcdUser, secrets: &BTreeMap<String, Secret>) -> Optio
         }
         SecretLayout::Plain | SecretLayout::Kubeadm | SecretLayout::HyperShift => None,
     };
-    let certificate = pair(certificate_keys(user.spec.layout))?;
-    Some(Credentials { certificate, authority, login: login(secret) })
+    let (certificate, login) = (pair(certificate_keys(user.spec.layout)), login(secret));
+    (certificate.is_some() || login.is_some()).then_some(Credentials { certificate, authority, login })
 }
 
 fn login(secret: &Secret) -> Option<Login> {
@@ -120,12 +121,10 @@ pub(super) fn write(
 ) -> Vec<Secret> {
     let names = cluster.names();
     let host = format!("{}.{}.svc", names.client_service(), names.namespace());
-    let [certificate, key] = certificate_keys(user.spec.layout);
-    let mut client = BTreeMap::from([
-        (certificate, credentials.certificate.certificate.clone()),
-        (key, credentials.certificate.key.clone()),
-        ("endpoints", names.service_url().into_bytes()),
-    ]);
+    let mut client = BTreeMap::from([("endpoints", names.service_url().into_bytes())]);
+    if let Some(ReadyCertificate { certificate, key }) = credentials.certificate.clone() {
+        client.extend(certificate_keys(user.spec.layout).into_iter().zip([certificate, key]));
+    }
     let mut all = secret_names(user).into_iter();
     let mut others = Vec::new();
     match user.spec.layout {

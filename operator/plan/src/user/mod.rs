@@ -231,7 +231,7 @@ fn go_on(observed: &ObservedUser, plan: &mut UserPlan) -> Result<Outcome, Outcom
             credentials::Next::Good(secrets, expires) => {
                 plan.secrets = secrets;
                 plan.status.binding = secret_names(user).into_iter().next().map(|name| Binding { name });
-                plan.status.certificate_expires = Some(expires.strftime("%Y-%m-%d").to_string());
+                plan.status.certificate_expires = expires.map(|at| at.strftime("%Y-%m-%d").to_string());
             }
         }
     }

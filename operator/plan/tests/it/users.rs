@@ -16,7 +16,7 @@ use operator_plan::user::{
     Grant, Login, ObservedUser, Part, Rights, UserAction, UserPlan, is_to_ask, plan_user, role_name,
     role_names, user_names,
 };
-use operator_plan::{Action, Observed, Reading, plan_cluster};
+use operator_plan::{Action, Observed, Reading, plan_cluster, wanted_user_secrets};
 use serde_json::{Value, json};
 
 use crate::certificates;
@@ -128,11 +128,14 @@ impl Case {
             true => Reading::Fresh(self.etcd.rights(&self.user)),
             false => Reading::Unreachable { error: "not asked".to_owned() },
         };
+        let wanted = wanted_user_secrets(&self.user, self.cluster.as_ref());
+        let mut secrets = self.secrets.clone();
+        secrets.retain(|name, _| wanted.contains(name));
         ObservedUser {
             now: self.now,
             user: self.user.clone(),
             cluster: self.cluster.clone(),
-            secrets: self.secrets.clone(),
+            secrets,
             rights,
             namespace_terminating: false,
             refusal: None,
@@ -154,7 +157,7 @@ impl Case {
             Some(UserAction::Issue(issue)) => {
                 let certificate = match &issue.certificate {
                     Part::Kept(kept) => kept.clone(),
-                    Part::New(request) => self.sign(request),
+                    Part::New(request) => Some(self.sign(request)),
                 };
                 let login = match &issue.login {
                     Part::Kept(login) => login.clone(),
@@ -207,6 +210,20 @@ impl Case {
     fn value(&self, secret: &str, key: &str) -> String {
         let data = self.secrets[secret].data.as_ref().unwrap();
         data.get(key).map(|value| String::from_utf8(value.0.clone()).unwrap()).unwrap_or_default()
+    }
+
+    fn set_tls(&mut self, tls: Value) {
+        self.cluster.as_mut().unwrap().spec.tls = serde_json::from_value(tls).unwrap();
+    }
+
+    /// Half a minute, with a pass over the cluster's certificates and as many over the user as it needs.
+    fn follow_cluster(&mut self) {
+        let mut cluster = certificates::cluster();
+        cluster.spec.tls.clone_from(&self.cluster.as_ref().unwrap().spec.tls);
+        let plan = certificates::plan_certificates(&cluster, &self.secrets, self.now);
+        certificates::follow(&mut self.secrets, &plan);
+        self.settle();
+        self.now += SignedDuration::from_secs(30);
     }
 
     fn delete(&mut self) {
@@ -547,6 +564,36 @@ fn a_strangers_secret_and_certificates_of_a_persons_own_are_told_of() {
         case.settle();
         assert_eq!((case.reason(), judged(&case.user)), ("InvalidSpec", "Failed"));
     }
+}
+
+#[test]
+fn a_password_goes_with_a_certificate_of_a_persons_own_and_follows_when_the_operator_signs_again() {
+    let mut case = Case::new(json!({"credential": "Password"}));
+    case.settle();
+    case.secrets.extend(certificates::made_by_another(certificates::PROVIDED, &certificates::NAMES));
+    case.set_tls(certificates::provided());
+    let before = case.secrets["orders-etcd"].clone();
+    case.settle();
+    assert_eq!(
+        (case.reason(), &case.secrets["orders-etcd"]),
+        ("InvalidSpec", &before),
+        "programs keep what they show"
+    );
+    case.secrets.remove("orders-etcd");
+    (0..25).for_each(|_| case.follow_cluster());
+    let password = case.value("orders-etcd", "password");
+    assert_eq!((case.reason(), case.value("orders-etcd", "tls.key").as_str()), ("UserReady", ""));
+    assert_eq!(case.etcd.passwords[&case.value("orders-etcd", "username")], password);
+    assert_eq!(case.value("orders-etcd", "ca.crt"), case.value("my-server", "ca.crt"));
+    assert_eq!(case.user.status.as_ref().unwrap().certificate_expires, None);
+
+    case.set_tls(Value::Null);
+    for _ in 0..25 {
+        case.follow_cluster();
+        assert_eq!(case.value("orders-etcd", "ca.crt"), case.value("core-client-tls", "ca.crt"));
+    }
+    assert!(certificates::good_for_holders_of(&case.secrets, "orders-etcd", "core-server-tls"));
+    assert_eq!(case.value("orders-etcd", "password"), password);
 }
 
 /// Members would take the operator for a user that may do nothing.
