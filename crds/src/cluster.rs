@@ -384,9 +384,8 @@ pub struct ClusterTls {
     /// You do: the operator takes them from Secrets of yours.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provided: Option<ProvidedTls>,
-    /// cert-manager does, by this issuer. The operator asks it for the certificates of members, applications and itself, and
-    /// goes on to sign those that members show to each other: a peer is more than root. Members let in every client with a
-    /// certificate of this issuer, so let it sign for this cluster alone.
+    /// cert-manager makes the certificate that members show to clients, by this issuer. The operator goes on to sign what
+    /// clients and peers show, and members let in no others. So clusters may share an issuer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer_ref: Option<IssuerRef>,
 }

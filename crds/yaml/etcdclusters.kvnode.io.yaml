@@ -2526,9 +2526,8 @@ spec:
                 properties:
                   issuerRef:
                     description: |-
-                      cert-manager does, by this issuer. The operator asks it for the certificates of members, applications and itself, and
-                      goes on to sign those that members show to each other: a peer is more than root. Members let in every client with a
-                      certificate of this issuer, so let it sign for this cluster alone.
+                      cert-manager makes the certificate that members show to clients, by this issuer. The operator goes on to sign what
+                      clients and peers show, and members let in no others. So clusters may share an issuer.
                     nullable: true
                     properties:
                       group:

@@ -13,6 +13,7 @@ use e2e::{
     writer::Connections,
 };
 use kube::{Api, api::ListParams};
+use kvnode_proto::etcdserverpb::RangeRequest;
 
 /// The operator lets new trust spread for five minutes before it shows what the new authority signed, and the former one is
 /// trusted for as long after that. Kubelets take up to two minutes more.
@@ -114,9 +115,9 @@ fn cert_manager_makes_the_certificates_once_it_is_there() {
 
 async fn issue(scenario: &Scenario, cluster: &Cluster) -> Result<()> {
     let certificates: Api<Certificate> = scenario.api();
-    let asked_for = until("three certificates to be asked for", CONDITION_LIMIT, async || {
+    let asked_for = until("one certificate to be asked for", CONDITION_LIMIT, async || {
         let found = certificates.list(&ListParams::default()).await?.items;
-        Ok(if found.len() == 3 { Seen::Done(found) } else { Seen::NotYet(format!("{} are", found.len())) })
+        Ok(if found.len() == 1 { Seen::Done(found) } else { Seen::NotYet(format!("{} are", found.len())) })
     })
     .await?;
     let company = Authority::new()?;
@@ -127,7 +128,19 @@ async fn issue(scenario: &Scenario, cluster: &Cluster) -> Result<()> {
         company.sign(&cluster.secrets, &spec.secret_name, &spec.common_name, &names, labels).await?;
     }
     cluster.wait_ready(HEAL_LIMIT).await?;
-    ensure!(cluster.client_ca().await? == company.pem(), "clients are told to trust another authority");
-    cluster.some_member(0).await?;
+    ensure!(
+        cluster.client_ca().await?.starts_with(&company.pem()),
+        "clients are not told to trust the issuer"
+    );
+    let reads = async |member: Member| {
+        anyhow::Ok(member.kv().range(RangeRequest { key: "key".into(), ..RangeRequest::default() }).await?)
+    };
+    reads(cluster.some_member(0).await?).await?;
+    // What the operator of another cluster would have, if that issuer signed for clients.
+    company.sign(&cluster.secrets, "stranger", "root", &[], BTreeMap::new()).await?;
+    let stranger = ClientTls::from_secret(&cluster.secrets, "stranger").await?;
+    let pod = cluster.pods.get("core-0").await?;
+    let answer = async { reads(Member::connect(&cluster.pods, &pod, &stranger).await?).await }.await;
+    ensure!(answer.is_err(), "a client of the issuer is let in");
     Ok(())
 }

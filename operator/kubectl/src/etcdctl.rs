@@ -41,7 +41,7 @@ pub async fn run(kubernetes: &Kubernetes, args: &EtcdctlArgs) -> Result<ExitCode
     let member = names.pod(ordinal);
     let pod = kubernetes.api::<Pod>().get_metadata(&member).await;
     pod.map_err(|error| Failure::kubernetes(format!("find the pod of {member}"), error))?;
-    let status = if !args.local && has_etcdctl(kubernetes, &member).await {
+    let status = if !args.local && lets_itself_in(&cluster) && has_etcdctl(kubernetes, &member).await {
         let flags = flags(&names.client_url(ordinal), Path::new(SERVER_TLS_FOLDER));
         let terminal = stdin().is_terminal() && stdout().is_terminal();
         let mut command = exec(kubernetes, &member, if terminal { "--stdin --tty" } else { "--stdin" });
@@ -69,6 +69,11 @@ pub fn choose(cluster: &EtcdCluster, names: &ClusterNames, named: Option<&str>) 
             None => format!("{cluster} has no member yet; kubectl kvnode explain {cluster} says why"),
         })
     })
+}
+
+/// Beside a member etcdctl shows the server's certificate, and members let in none that cert-manager made.
+fn lets_itself_in(cluster: &EtcdCluster) -> bool {
+    cluster.spec.tls.as_ref().is_none_or(|tls| tls.issuer_ref.is_none())
 }
 
 /// What tells etcdctl where a member is and how to be let in.
@@ -180,6 +185,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_certificate_of_cert_manager_is_not_shown_as_a_clients() {
+        let with = |tls| EtcdCluster::new("core", serde_json::from_value(json!({"tls": tls})).unwrap());
+        assert!(lets_itself_in(&with(json!(null))));
+        assert!(!lets_itself_in(&with(json!({"issuerRef": {"name": "ca"}}))));
+    }
 
     #[test]
     fn the_leader_is_asked_unless_a_member_is_named() {

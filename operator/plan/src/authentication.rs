@@ -116,14 +116,9 @@ fn not_root(facts: &Facts<'_>) -> Option<Waiting> {
 /// What a person does so that the certificate of the operator is made out to root.
 pub(crate) fn how_to_be_root(facts: &Facts<'_>) -> String {
     match source(facts.cluster.spec.tls.as_ref(), facts.names(), Role::Operator) {
-        Source::Operator => "the operator is replacing it".to_owned(),
+        Source::Operator | Source::CertManager { .. } => "the operator is replacing it".to_owned(),
         Source::User { secret, field } => {
             format!("put one with the common name {ROOT} into Secret {secret} ({field})")
-        }
-        Source::CertManager { .. } => {
-            format!(
-                "name an issuer in spec.tls.issuerRef that leaves the common name {ROOT} as it is asked for"
-            )
         }
     }
 }

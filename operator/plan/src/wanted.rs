@@ -72,14 +72,14 @@ mod tests {
             "core-peer-tls",
             "core-server-tls",
         ];
-        let wanted = |more: [&str; 3]| {
-            let mut all: Vec<String> = own.into_iter().chain(more).map(str::to_owned).collect();
+        let wanted = |more: &[&str]| {
+            let mut all: Vec<String> =
+                own.into_iter().chain(more.iter().copied()).map(str::to_owned).collect();
             all.sort();
             all
         };
         assert_eq!(of(json!(null)).len(), 6);
-        assert_eq!(of(json!({"provided": provided})), wanted(["a", "b", "c"]));
-        let issued = ["core-server-tls-issued", "core-client-tls-issued", "core-operator-tls-issued"];
-        assert_eq!(of(json!({"issuerRef": {"name": "ca"}})), wanted(issued));
+        assert_eq!(of(json!({"provided": provided})), wanted(&["a", "b", "c"]));
+        assert_eq!(of(json!({"issuerRef": {"name": "ca"}})), wanted(&["core-server-tls-issued", "core-ca"]));
     }
 }

@@ -49,7 +49,7 @@ pub struct Chain {
     pub not_after: Timestamp,
     /// The trusted authorities, DER.
     pub trusted: Vec<Vec<u8>>,
-    /// The one of them that vouches for the certificate, DER.
+    /// The authority that vouches for the certificate, DER.
     pub anchor: Vec<u8>,
     /// DNS names that the certificate is for, in lower case, and IP addresses.
     pub names: Vec<String>,
@@ -100,7 +100,19 @@ impl SecretProblem {
 /// # Errors
 /// The first thing that makes it unusable.
 pub fn check(secret: &Secret, purpose: &Purpose, now: Timestamp) -> Result<Chain, SecretProblem> {
+    check_among(secret, &[], purpose, now)
+}
+
+/// The same for a certificate that may be of an authority which only the holders of `others` trust.
+pub(super) fn check_among(
+    secret: &Secret,
+    others: &[&Secret],
+    purpose: &Purpose,
+    now: Timestamp,
+) -> Result<Chain, SecretProblem> {
     let trusted = certificates(secret, CA_CRT)?;
+    let of_others = others.iter().filter_map(|other| certificates(other, CA_CRT).ok()).flatten();
+    let known: Vec<_> = trusted.iter().cloned().chain(of_others).collect();
     let shown = certificates(secret, TLS_CRT)?;
     let (leaf_der, intermediates) = shown
         .split_first()
@@ -114,7 +126,7 @@ pub fn check(secret: &Secret, purpose: &Purpose, now: Timestamp) -> Result<Chain
     if now < not_before {
         return Err(SecretProblem::NotYetValid(not_before));
     }
-    let anchor = anchor(&leaf, &trusted, intermediates)?.to_vec();
+    let anchor = anchor(&leaf, &known, intermediates)?.to_vec();
     let names = names(&leaf);
     check_names(&names, purpose)?;
     check_usages(&leaf, purpose)?;

@@ -22,7 +22,7 @@ pub(super) struct Offer<'a> {
     pub(super) role: Role,
     /// The authorities to trust.
     pub(super) trusted: Vec<Der>,
-    /// The one of them that vouches for the certificate.
+    /// The authority that vouches for the certificate.
     pub(super) anchor: Der,
     /// The certificate, if others made it; otherwise the operator signs one.
     pub(super) ready: Option<Ready<'a>>,
@@ -71,7 +71,7 @@ pub(super) enum Lack {
     Certificate(CertificateTrouble),
 }
 
-/// What the source of a domain has for each of its roles. A domain has one source, and all of it is good or none is used.
+/// What the source of a domain has for each of its roles. All of it is good or none is used.
 pub(super) fn offers<'a>(
     domain: &Domain,
     cluster: &ValidatedCluster,
@@ -79,12 +79,13 @@ pub(super) fn offers<'a>(
 ) -> Result<Vec<Offer<'a>>, Lack> {
     let tls = cluster.spec.tls.as_ref();
     let mut offers = Vec::new();
+    // The roles that the operator signs come last.
     for role in domain.leaves {
         let source = source(tls, &cluster.names, *role);
         let Some(name) = source.secret() else {
             return match strangers_to_us(*role, observed) {
                 Some(trouble) => Err(Lack::Certificate(trouble)),
-                None => signed(domain, cluster, observed),
+                None => signed(domain, cluster, observed).map(|own| beside_own(offers, own)),
             };
         };
         let secret = observed.secrets.get(name);
@@ -111,6 +112,22 @@ pub(super) fn offers<'a>(
         offer.trusted = union(&offer.trusted, &anchors);
     }
     Ok(offers)
+}
+
+/// Puts servers' certificates of an issuer in the place of those that the operator would sign. Clients trust that issuer, too.
+/// Members never do: it may sign for other clusters, whose clients would be let in, root among them.
+fn beside_own<'a>(issued: Vec<Offer<'a>>, mut own: Vec<Offer<'a>>) -> Vec<Offer<'a>> {
+    for server in issued {
+        for offer in &mut own {
+            if offer.role != server.role {
+                offer.trusted = union(&server.trusted, &offer.trusted);
+            }
+        }
+        if let Some(offer) = own.iter_mut().find(|offer| offer.role == server.role) {
+            *offer = Offer { trusted: std::mem::take(&mut offer.trusted), ..server };
+        }
+    }
+    own
 }
 
 /// Former members of a cluster that was joined trust the user's authority, and none of ours: until they have left, members show each

@@ -21,7 +21,7 @@ pub enum Source {
         /// The field that names it.
         field: &'static str,
     },
-    /// cert-manager. Its Certificate and the Secret have the same name.
+    /// cert-manager, for servers alone. Its Certificate and the Secret have the same name.
     CertManager { secret: String },
 }
 
@@ -41,7 +41,8 @@ pub fn source(tls: Option<&ClusterTls>, names: &ClusterNames, role: Role) -> Sou
     let of_user = tls.provided.as_ref().and_then(|provided| named(provided, role));
     match (of_user, role) {
         (Some(source), _) => source,
-        (None, Role::Server | Role::Client | Role::Operator) if tls.issuer_ref.is_some() => {
+        // An issuer may sign for others, too, so members let in no client on its word.
+        (None, Role::Server) if tls.issuer_ref.is_some() => {
             Source::CertManager { secret: issued(&role.secret(names)) }
         }
         (None, _) => Source::Operator,

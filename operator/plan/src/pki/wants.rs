@@ -13,6 +13,9 @@
 //! time as well. How far a change is, the Secrets tell: it can be taken back at any step, and a Secret that does not serve any more
 //! is written at once.
 //!
+//! The `ca.crt` of the server's Secret says whom members let in, and those of the others whom clients take for a member. They
+//! differ where cert-manager signs for servers.
+//!
 //! Peers have an authority of their own. A peer can write to the log, which is more than a client with the role root
 //! can do, so a certificate that clients may have must never be good for the peer port.
 
@@ -24,7 +27,7 @@ use crds::operation::CertificateScope;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Secret;
 
-use super::check::{Chain, Purpose, SecretProblem, check, common_name_in};
+use super::check::{Chain, Purpose, SecretProblem, check, check_among, common_name_in};
 use super::offer::{Lack, Offer, offers};
 use super::source::{common_name, purpose, roles, source};
 use super::trust::{Der, difference, fingerprint, to_pem, union};
@@ -148,7 +151,7 @@ fn of_domain(domain: &Domain, cluster: &ValidatedCluster, observed: &Observed) -
 fn lacking(domain: &Domain, cluster: &ValidatedCluster, observed: &Observed, lack: Lack) -> CertificatesPlan {
     let in_use = |role: &Role| {
         let secret = observed.secrets.get(&role.secret(&cluster.names))?;
-        check(secret, &Purpose::default(), observed.now).ok()
+        check_among(secret, &judges(cluster, observed, *role), &Purpose::default(), observed.now).ok()
     };
     let expires = domain.leaves.iter().filter_map(in_use).map(|chain| chain.not_after).min();
     let (issue, trouble) = match lack {
@@ -159,6 +162,12 @@ fn lacking(domain: &Domain, cluster: &ValidatedCluster, observed: &Observed, lac
         Lack::Certificate(trouble) => (Vec::new(), Some(trouble)),
     };
     CertificatesPlan { issue, trouble, expires, warning: None }
+}
+
+/// The other Secrets that say whether the certificate of a role is trusted: for a server's, those of its clients.
+fn judges<'a>(cluster: &ValidatedCluster, observed: &'a Observed, role: Role) -> Vec<&'a Secret> {
+    let clients = [Role::Client, Role::Operator].into_iter().filter(|_| role == Role::Server);
+    clients.filter_map(|client| observed.secrets.get(&client.secret(&cluster.names))).collect()
 }
 
 fn issuing(secret: &str) -> CertificateTrouble {
@@ -190,13 +199,14 @@ impl<'a> Leaf<'a> {
             None => purpose(cluster, offer.role),
         };
         let mut lacks = None;
-        let checked = check(secret, &purpose, observed.now).or_else(|problem| {
+        let judges = judges(cluster, observed, offer.role);
+        let checked = check_among(secret, &judges, &purpose, observed.now).or_else(|problem| {
             if !matches!(problem, SecretProblem::MissingName(_) | SecretProblem::MissingUsage(_)) {
                 return Err(problem);
             }
             // It serves for all else until another one may be shown.
             lacks = Some(problem.to_string());
-            check(secret, &Purpose::default(), observed.now)
+            check_among(secret, &judges, &Purpose::default(), observed.now)
         });
         let chain = match checked {
             Ok(chain) => chain,
@@ -298,6 +308,10 @@ enum Pending {
 struct Change {
     /// Authorities that some Secret trusts and that it need not trust any more: what they signed may still be shown.
     former: Vec<Der>,
+    /// The authority of what the server's Secret shows.
+    of_server: Vec<Der>,
+    /// The authorities of what the other Secrets show.
+    of_clients: Vec<Der>,
     /// Some certificate is to be replaced.
     replaces: bool,
     /// What keeps the next step from being taken, if something does.
@@ -315,15 +329,25 @@ impl Change {
         } else {
             None
         };
-        Self { former, replaces, pending }
+        let anchor = |leaf: &Leaf<'_>| Some(leaf.shown.as_ref()?.chain.anchor.clone());
+        let of_server =
+            leaves.iter().filter(|leaf| leaf.offer.role == Role::Server).filter_map(anchor).collect();
+        let of_clients =
+            leaves.iter().filter(|leaf| leaf.offer.role != Role::Server).filter_map(anchor).collect();
+        Self { former, of_server, of_clients, replaces, pending }
     }
 
     fn step<'a>(&self, leaf: &'a Leaf<'_>) -> Step<'a> {
         let offer = &leaf.offer;
         let Some(shown) = &leaf.shown else {
-            // Nothing could be worse than a Secret that does not serve. It trusts what the others do.
+            // Nothing could be worse than a Secret that does not serve. It trusts what the others do; but a server's does not
+            // take over all that clients trust, since that may be an issuer which signs for others.
             let why = leaf.replaced.as_deref().unwrap_or_default();
-            return Step::Replace { trusted: union(&offer.trusted, &self.former), why };
+            let in_use = match offer.role {
+                Role::Server => self.of_clients.clone(),
+                _ => union(&self.former, &self.of_server),
+            };
+            return Step::Replace { trusted: union(&offer.trusted, &in_use), why };
         };
         let both = union(&offer.trusted, &shown.chain.trusted);
         // Who trusts the present certificate trusts another one of its authority.

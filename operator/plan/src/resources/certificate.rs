@@ -1,4 +1,4 @@
-//! What cert-manager is asked for: the certificates that the cluster's own authority signs otherwise.
+//! What cert-manager is asked for: the certificate that members show to clients.
 
 use crds::cert_manager::{Certificate, CertificateSpec, PrivateKey, SecretTemplate};
 use crds::cluster::IssuerRef;

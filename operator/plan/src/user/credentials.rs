@@ -177,7 +177,7 @@ fn does_without_certificate(
         ),
     };
     let message = format!(
-        "the operator signs nothing that the members of EtcdCluster {} trust (spec.tls), so it can issue no certificate; {next_step}",
+        "the operator signs nothing that the members of EtcdCluster {} trust (spec.tls.provided), so it can issue no certificate; {next_step}",
         cluster.names().cluster()
     );
     Err(Outcome::no(Reason::InvalidSpec, message))

@@ -141,7 +141,7 @@ fn what_cert_manager_is_asked_for() {
     .unwrap();
     let cluster = validate(&world.cluster, &settings()).unwrap();
     let requested = resources::requested_certificates(&cluster);
-    assert_eq!(requested.len(), 3, "peers have an authority of their own");
+    assert_eq!(requested.len(), 1, "clients and peers have authorities of their own");
     compare("certificate.yaml", &requested[0]);
 }
 

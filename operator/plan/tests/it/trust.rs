@@ -3,7 +3,7 @@
 //!
 //! Clients get a Secret within two minutes. Members get it whenever: the operator has to go by what they say.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crds::conditions::{ConditionType, find};
 use jiff::SignedDuration;
@@ -18,12 +18,12 @@ use crate::certificates::{NAMES, PROVIDED, follow, made_by_another, provided};
 use crate::updates::at_rest;
 use crate::world::World;
 
-/// The Secrets that cert-manager fills, and one that it is not asked for.
-const ISSUED: [(Role, &str); 4] = [
+/// The Secret that cert-manager fills, and what its issuer signs for others.
+pub const ISSUED: [(Role, &str); 4] = [
     (Role::Server, "core-server-tls-issued"),
-    (Role::Client, "core-client-tls-issued"),
-    (Role::Operator, "core-operator-tls-issued"),
-    (Role::Peer, "unused"),
+    (Role::Client, "other-client"),
+    (Role::Operator, "other-root"),
+    (Role::Peer, "other-peer"),
 ];
 
 /// What may happen between two looks of the operator.
@@ -59,6 +59,14 @@ struct Play {
 
 fn part(secret: &Secret, key: &str) -> Vec<u8> {
     secret.data.as_ref().unwrap()[key].0.clone()
+}
+
+/// The certificates of a bundle, in any order.
+fn authorities(bundle: &[u8]) -> BTreeSet<String> {
+    String::from_utf8_lossy(bundle)
+        .split_inclusive("-----END CERTIFICATE-----\n")
+        .map(str::to_owned)
+        .collect()
 }
 
 impl Play {
@@ -122,12 +130,14 @@ impl Play {
         })
     }
 
-    /// Each pair that talks by TLS is able to, with what it has in its files.
+    /// Each pair that talks by TLS is able to, with what it has in its files, and no client of the issuer is.
     fn check(&mut self) {
         let members: Vec<_> = self.world.files.values().cloned().collect();
         let operator = self.world.secrets["core-operator-tls"].clone();
         let clients = [("the application", self.client.clone()), ("the operator", operator)];
+        let stranger = self.world.secrets["other-root"].clone();
         for (ordinal, member) in members.iter().enumerate() {
+            assert!(!self.trusts(&member.server, &stranger), "core-{ordinal} lets in a client of the issuer");
             for (name, client) in &clients {
                 assert!(self.trusts(client, &member.server), "{name} distrusts core-{ordinal}");
                 assert!(self.trusts(&member.server, client), "core-{ordinal} distrusts {name}");
@@ -169,13 +179,23 @@ impl Play {
         let tls = self.world.cluster.spec.tls.as_ref();
         let authority = |role: Role| match role {
             Role::Peer if tls.is_none_or(|tls| tls.provided.is_none()) => &secrets["core-peer-authority"],
-            _ if tls.is_none() => &secrets["core-ca"],
             _ if tls.is_some_and(|tls| tls.provided.is_some()) => &secrets["my-server"],
-            _ => &secrets["core-server-tls-issued"],
+            _ => &secrets["core-ca"],
         };
+        let issued = tls.and_then(|tls| tls.issuer_ref.as_ref()).map(|_| &secrets["core-server-tls-issued"]);
+        if let Some(issued) = issued {
+            assert_eq!(part(&secrets["core-server-tls"], "tls.crt"), part(issued, "tls.crt"));
+        }
         for (role, _) in PROVIDED {
             let secret = &secrets[&role.secret(self.world.names())];
-            assert_eq!(part(secret, "ca.crt"), part(authority(role), "ca.crt"), "{role:?}");
+            let of_servers = issued.filter(|_| matches!(role, Role::Client | Role::Operator));
+            let trusted =
+                of_servers.into_iter().chain([authority(role)]).map(|secret| part(secret, "ca.crt"));
+            assert_eq!(
+                authorities(&part(secret, "ca.crt")),
+                authorities(&trusted.collect::<Vec<_>>().concat()),
+                "{role:?}"
+            );
         }
     }
 }
@@ -188,6 +208,29 @@ proptest! {
         events in proptest::collection::vec(select(EVENTS.to_vec()), 0..50),
     ) {
         Play::new().play(&events);
+    }
+}
+
+/// Clients trust a former issuer for a while, and a Secret that is made anew learns from theirs.
+#[test]
+fn members_trust_no_issuer_whichever_secret_is_lost_while_it_is_replaced() {
+    let lost = ["core-server-tls", "core-client-tls", "core-operator-tls"];
+    for (change, lost) in
+        ["new-issued", "operator"].into_iter().flat_map(|change| lost.map(|lost| (change, lost)))
+    {
+        let mut play = Play::new();
+        play.happen("cert-manager");
+        play.settle();
+        let former = play.world.secrets["other-root"].clone();
+        play.happen(change);
+        play.pass();
+        play.world.secrets.remove(lost);
+        play.pass();
+        let server = play.world.secrets["core-server-tls"].clone();
+        assert!(!play.trusts(&server, &former), "{change}, {lost}");
+        // The server's is made anew with the new certificate, which clients that lag do not know yet.
+        (0..2).for_each(|_| play.happen("wait"));
+        play.settle();
     }
 }
 

@@ -21,6 +21,7 @@ use serde_json::{Value, json};
 
 use crate::certificates;
 use crate::kstatus::judged;
+use crate::trust::ISSUED;
 use crate::updates::at_rest;
 use crate::world::{UID, World, plan, spec};
 
@@ -558,12 +559,23 @@ fn a_strangers_secret_and_certificates_of_a_persons_own_are_told_of() {
     case.secrets.insert("orders-etcd".to_owned(), Secret::default());
     case.settle();
     assert_eq!((case.reason(), &case.secrets["orders-etcd"]), ("ObjectNotOwned", &Secret::default()));
-    for tls in [certificates::provided(), json!({"issuerRef": {"name": "ca"}})] {
-        let mut case = Case::new(orders());
-        case.cluster.as_mut().unwrap().spec.tls = Some(serde_json::from_value(tls).unwrap());
-        case.settle();
-        assert_eq!((case.reason(), judged(&case.user)), ("InvalidSpec", "Failed"));
-    }
+    let mut case = Case::new(orders());
+    case.set_tls(certificates::provided());
+    case.settle();
+    assert_eq!((case.reason(), judged(&case.user)), ("InvalidSpec", "Failed"));
+}
+
+#[test]
+fn a_user_gets_its_certificate_where_cert_manager_makes_the_servers() {
+    let mut case = Case::new(orders());
+    case.secrets = certificates::made_by_another(ISSUED, &certificates::NAMES);
+    case.set_tls(json!({"issuerRef": {"name": "ca"}}));
+    (0..2).for_each(|_| case.follow_cluster());
+    assert_eq!(case.reason(), "UserReady");
+    assert_eq!(case.value("core-server-tls", "tls.crt"), case.value("core-server-tls-issued", "tls.crt"));
+    let is_good = |shown, seen_by| certificates::good_for_holders_of(&case.secrets, shown, seen_by);
+    assert!(is_good("orders-etcd", "core-server-tls") && is_good("core-server-tls", "orders-etcd"));
+    assert!(!is_good("other-root", "core-server-tls"));
 }
 
 #[test]
