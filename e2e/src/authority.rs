@@ -1,4 +1,4 @@
-//! An authority that the operator does not know, as a company has one: it signs what a cluster is to show.
+//! An authority with which a test signs: one that the operator does not know, as a company has one, or one from a Secret.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,13 @@ use kube::{
     Api,
     api::{Patch, PatchParams},
 };
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, Issuer, KeyPair};
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 
 /// The authority with its key.
-pub struct Authority(CertifiedIssuer<'static, KeyPair>);
+pub struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    pem: String,
+}
 
 impl Authority {
     /// Makes one.
@@ -19,12 +22,26 @@ impl Authority {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, "company");
-        Ok(Self(CertifiedIssuer::self_signed(params, KeyPair::generate()?)?))
+        let key = KeyPair::generate()?;
+        let pem = params.self_signed(&key)?.pem();
+        Ok(Self { issuer: Issuer::new(params, key), pem })
+    }
+
+    /// The one whose certificate and key a Secret has as `ca.crt` and `ca.key`.
+    pub async fn from_secret(secrets: &Api<Secret>, name: &str) -> Result<Self> {
+        let secret = secrets.get(name).await.with_context(|| format!("get Secret {name}"))?;
+        let data = secret.data.unwrap_or_default();
+        let text = |key: &str| {
+            let value = data.get(key).with_context(|| format!("Secret {name} has no {key}"))?;
+            anyhow::Ok(String::from_utf8_lossy(&value.0).into_owned())
+        };
+        let pem = text("ca.crt")?;
+        Ok(Self { issuer: Issuer::from_ca_cert_pem(&pem, KeyPair::from_pem(&text("ca.key")?)?)?, pem })
     }
 
     /// What its clients trust, as PEM.
     pub fn pem(&self) -> String {
-        self.0.pem()
+        self.pem.clone()
     }
 
     /// Puts a certificate for these DNS names and IP addresses into a Secret with these labels, beside its key and this
@@ -39,9 +56,8 @@ impl Authority {
     ) -> Result<()> {
         let mut params = CertificateParams::new(names)?;
         params.distinguished_name.push(DnType::CommonName, common_name);
-        let issuer: &Issuer<'_, KeyPair> = &self.0;
         let key = KeyPair::generate()?;
-        let certificate = params.signed_by(&key, issuer)?;
+        let certificate = params.signed_by(&key, &self.issuer)?;
         let data = [("ca.crt", self.pem()), ("tls.crt", certificate.pem()), ("tls.key", key.serialize_pem())];
         let data = data.map(|(key, text)| (key.to_owned(), ByteString(text.into_bytes())));
         let secret = Secret {

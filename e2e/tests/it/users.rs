@@ -1,17 +1,35 @@
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
+    authority::Authority,
     cluster::Cluster,
     manifests,
     member::{ClientTls, Member},
     scenario::Scenario,
     wait::{Seen, until},
 };
-use kvnode_proto::etcdserverpb::{AuthenticateRequest, PutRequest};
+use kvnode_proto::{
+    authpb::{Permission, UserAddOptions, permission::Type},
+    etcdserverpb::{
+        AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest, AuthRoleGrantPermissionRequest,
+        AuthStatusRequest, AuthUserAddRequest, AuthUserDeleteRequest, AuthUserGetRequest,
+        AuthUserGrantRoleRequest, AuthenticateRequest, DeleteRangeRequest, PutRequest, RangeRequest,
+    },
+};
 use tonic::{Code, Request};
 
 const USER: &str = include_str!("../../../kind/samples/user.yaml");
+
+const KAMAJI: &str = "\
+apiVersion: kvnode.io/v1alpha1
+kind: EtcdUser
+metadata: { name: tenants }
+spec: { clusterRef: { name: core }, layout: Kamaji, admin: true }
+";
+
+/// What a tenant of Kamaji is called: its user, its role and the folder of its keys.
+const TENANT: &str = "shop";
 
 /// A cluster of one member whose clients have to be users, the user of the sample with further lines of spec, and a connection
 /// with what its Secret has.
@@ -59,8 +77,91 @@ fn a_user_writes_its_own_keys_alone_and_none_once_it_is_deleted() {
         scenario.kubectl(&["delete", "etcduser", "orders", "--timeout=60s"]).await?;
         let answer = put(&member, "/orders/1", None).await?;
         ensure!(answer == Code::PermissionDenied, "the user is gone, and a write ended with {answer:?}");
-        Ok(())
+        kamaji_has_a_tenant(scenario, &cluster).await
     });
+}
+
+/// The life of a tenant in the calls that Kamaji makes, with nothing but the Secret that its `DataStore` names.
+async fn kamaji_has_a_tenant(scenario: &Scenario, cluster: &Cluster) -> Result<()> {
+    scenario.apply(KAMAJI).await?;
+    scenario.kubectl(&["wait", "--for=condition=Ready", "etcduser/tenants", "--timeout=60s"]).await?;
+    let pod = cluster.pods.get("core-0").await?;
+    let connect = async |secret: &str| {
+        Member::connect(&cluster.pods, &pod, &ClientTls::from_secret(&cluster.secrets, secret).await?).await
+    };
+    let kamaji = connect("tenants-etcd").await?;
+    let (key, range_end) = (format!("/{TENANT}/"), format!("/{TENANT}0"));
+    add_tenant(
+        &kamaji,
+        Permission {
+            perm_type: Type::Readwrite.into(),
+            key: key.clone().into(),
+            range_end: range_end.clone().into(),
+        },
+    )
+    .await?;
+
+    // Kamaji signs the certificate of the tenant's API server itself.
+    let authority = Authority::from_secret(&cluster.secrets, "tenants-etcd").await?;
+    authority.sign(&cluster.secrets, "tenant", TENANT, &[], BTreeMap::new()).await?;
+    let tenant = connect("tenant").await?;
+    let own = format!("{key}pods/a");
+    for (key, expected) in [(own.as_str(), Code::Ok), ("/orders/1", Code::PermissionDenied)] {
+        let answer = put(&tenant, key, None).await?;
+        ensure!(answer == expected, "the tenant's write to {key} ended with {answer:?}");
+    }
+
+    let all = RangeRequest { key: key.into(), range_end: range_end.into(), ..RangeRequest::default() };
+    let read = kamaji.kv().range(all.clone()).await.context("read the tenant's keys")?.into_inner().count;
+    kamaji
+        .auth()
+        .role_delete(AuthRoleDeleteRequest { role: TENANT.to_owned() })
+        .await
+        .context("RoleDelete")?;
+    let all = DeleteRangeRequest { key: all.key, range_end: all.range_end, prev_kv: false };
+    let deleted =
+        kamaji.kv().delete_range(all).await.context("delete the tenant's keys")?.into_inner().deleted;
+    kamaji
+        .auth()
+        .user_delete(AuthUserDeleteRequest { name: TENANT.to_owned() })
+        .await
+        .context("UserDelete")?;
+    ensure!((read, deleted) == (1, 1), "of the tenant's one key {read} were read and {deleted} deleted");
+    let answer = put(&tenant, &own, None).await?;
+    ensure!(answer == Code::PermissionDenied, "the tenant is gone, and a write ended with {answer:?}");
+    Ok(())
+}
+
+/// Kamaji asks for a user and a role before it makes them, and knows by the words of the error that they lack.
+async fn add_tenant(kamaji: &Member, permission: Permission) -> Result<()> {
+    let (mut auth, name) = (kamaji.auth(), || TENANT.to_owned());
+    let status = auth.auth_status(AuthStatusRequest {}).await.context("AuthStatus")?;
+    ensure!(status.into_inner().enabled, "authentication is off");
+    let no_user = auth.user_get(AuthUserGetRequest { name: name() }).await.err();
+    ensure!(
+        no_user.as_ref().is_some_and(|no| no.message() == "etcdserver: user name not found"),
+        "UserGet: {no_user:?}"
+    );
+    let options = Some(UserAddOptions { no_password: true });
+    auth.user_add(AuthUserAddRequest { name: name(), options, ..AuthUserAddRequest::default() })
+        .await
+        .context("UserAdd")?;
+    let no_role = auth.role_get(AuthRoleGetRequest { role: name() }).await.err();
+    ensure!(
+        no_role.as_ref().is_some_and(|no| no.message() == "etcdserver: role name not found"),
+        "RoleGet: {no_role:?}"
+    );
+    auth.role_add(AuthRoleAddRequest { name: name() }).await.context("RoleAdd")?;
+    let grant = AuthRoleGrantPermissionRequest { name: name(), perm: Some(permission) };
+    auth.role_grant_permission(grant).await.context("RoleGrantPermission")?;
+    auth.user_grant_role(AuthUserGrantRoleRequest { user: name(), role: name() })
+        .await
+        .context("UserGrantRole")?;
+    auth.role_get(AuthRoleGetRequest { role: name() }).await.context("RoleGet")?;
+    let roles =
+        auth.user_get(AuthUserGetRequest { name: name() }).await.context("UserGet")?.into_inner().roles;
+    ensure!(roles == [TENANT], "the tenant has the roles {roles:?}");
+    Ok(())
 }
 
 /// The name and the password that programs read.
