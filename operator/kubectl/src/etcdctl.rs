@@ -15,7 +15,7 @@ use std::process::{ExitCode, ExitStatus, Stdio};
 
 use crds::EtcdCluster;
 use crds::names::{CLIENT_PORT, ClusterNames};
-use k8s_openapi::api::core::v1::{Pod, Secret};
+use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use operator_plan::pki::{CA_CRT, TLS_CRT, TLS_KEY};
 use operator_plan::resources::{MEMBER_CONTAINER, SERVER_TLS_FOLDER};
@@ -41,7 +41,7 @@ pub async fn run(kubernetes: &Kubernetes, args: &EtcdctlArgs) -> Result<ExitCode
     let member = names.pod(ordinal);
     let pod = kubernetes.api::<Pod>().get_metadata(&member).await;
     pod.map_err(|error| Failure::kubernetes(format!("find the pod of {member}"), error))?;
-    let status = if !args.local && has_etcdctl(kubernetes, &member).await {
+    let status = if !args.local && lets_itself_in(&cluster) && has_etcdctl(kubernetes, &member).await {
         let flags = flags(&names.client_url(ordinal), Path::new(SERVER_TLS_FOLDER));
         let terminal = stdin().is_terminal() && stdout().is_terminal();
         let mut command = exec(kubernetes, &member, if terminal { "--stdin --tty" } else { "--stdin" });
@@ -55,7 +55,7 @@ pub async fn run(kubernetes: &Kubernetes, args: &EtcdctlArgs) -> Result<ExitCode
 }
 
 /// The ordinal of the member to ask: of the one that was named, or of the leader, or of any.
-fn choose(cluster: &EtcdCluster, names: &ClusterNames, named: Option<&str>) -> Result<u32, Failure> {
+pub fn choose(cluster: &EtcdCluster, names: &ClusterNames, named: Option<&str>) -> Result<u32, Failure> {
     let status = cluster.status.clone().unwrap_or_default();
     let members: Vec<String> = status.members.into_iter().map(|member| member.name).collect();
     let wanted = match named {
@@ -69,6 +69,11 @@ fn choose(cluster: &EtcdCluster, names: &ClusterNames, named: Option<&str>) -> R
             None => format!("{cluster} has no member yet; kubectl kvnode explain {cluster} says why"),
         })
     })
+}
+
+/// Beside a member etcdctl shows the server's certificate, and members let in none that cert-manager made.
+fn lets_itself_in(cluster: &EtcdCluster) -> bool {
+    cluster.spec.tls.as_ref().is_none_or(|tls| tls.issuer_ref.is_none())
 }
 
 /// What tells etcdctl where a member is and how to be let in.
@@ -144,17 +149,12 @@ async fn until_ended(command: &mut Command, mut terminated: Signal) -> Result<Ex
 
 /// The certificate for clients of a cluster, as files. The folder is removed with the value.
 async fn certificate(kubernetes: &Kubernetes, cluster: &EtcdCluster) -> Result<TempDir, Failure> {
-    let name = cluster.names().client_secret();
-    let secret = kubernetes.api::<Secret>().get(&name).await;
-    let secret = secret.map_err(|error| Failure::kubernetes(format!("read Secret {name}"), error))?;
-    let data = secret.data.unwrap_or_default();
+    let values = kubernetes.certificate(&cluster.names().client_secret()).await?;
     let private = Permissions::from_mode(0o700);
     let folder = tempfile::Builder::new().prefix("kvnode-").permissions(private).tempdir();
     let folder = folder.map_err(|source| Failure::local("make a temporary folder", source))?;
-    for key in [CA_CRT, TLS_CRT, TLS_KEY] {
-        let value =
-            data.get(key).ok_or_else(|| Failure::Impossible(format!("Secret {name} has no {key}")))?;
-        let written = std::fs::write(folder.path().join(key), &value.0);
+    for (key, value) in [CA_CRT, TLS_CRT, TLS_KEY].into_iter().zip(values) {
+        let written = std::fs::write(folder.path().join(key), value);
         written.map_err(|source| Failure::local("write the client's certificate", source))?;
     }
     Ok(folder)
@@ -185,6 +185,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_certificate_of_cert_manager_is_not_shown_as_a_clients() {
+        let with = |tls| EtcdCluster::new("core", serde_json::from_value(json!({"tls": tls})).unwrap());
+        assert!(lets_itself_in(&with(json!(null))));
+        assert!(!lets_itself_in(&with(json!({"issuerRef": {"name": "ca"}}))));
+    }
 
     #[test]
     fn the_leader_is_asked_unless_a_member_is_named() {
