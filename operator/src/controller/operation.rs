@@ -193,10 +193,20 @@ fn is_finished(operation: &EtcdOperation) -> bool {
 /// Whether an older operation on the same cluster has to end before this one begins. Most operations need a cluster that serves,
 /// so a recovery of its quorum does not wait for them. It waits for an older recovery only until that was confirmed: if the
 /// chosen member is lost as well, this one chooses again. One that waits for a maintenance window, perhaps for days, holds up none.
+///
+/// Most operations also wait for a broken member, so its replacement waits only for other repairs. The plan keeps their steps
+/// apart: the others take a step only in a cluster at rest, and a member that works is not removed while another one restarts.
 fn comes_first(older: &EtcdOperation, operation: &EtcdOperation) -> bool {
     let has_begun = older.status.as_ref().is_some_and(|status| status.started_at.is_some());
     let ends_first = !is_finished(older) && !older.waits_for_window();
-    ends_first && (!recovers(operation) || (recovers(older) && !has_begun))
+    ends_first
+        && match operation.spec.type_ {
+            OperationKind::RecoverQuorum => recovers(older) && !has_begun,
+            OperationKind::ReplaceMember => {
+                recovers(older) || older.spec.type_ == OperationKind::ReplaceMember
+            }
+            _ => true,
+        }
 }
 
 /// Operations on the same cluster that come first, by name; of the same age, the name decides.
@@ -242,6 +252,20 @@ mod tests {
             assert_eq!(comes_first(&operation(type_, &status), &recovery), first, "{type_} {status}");
         }
         assert!(comes_first(&operation("RecoverQuorum", &runs()), &operation("Restart", &waits())));
+    }
+
+    #[test]
+    fn a_replacement_waits_only_for_other_repairs() {
+        let replacement = operation("ReplaceMember", &json!({"phase": "Pending"}));
+        for (type_, first) in
+            [("Restart", false), ("MoveLeader", false), ("ReplaceMember", true), ("RecoverQuorum", true)]
+        {
+            for phase in ["Pending", "Running"] {
+                let older = operation(type_, &json!({"phase": phase}));
+                assert_eq!(comes_first(&older, &replacement), first, "{type_} {phase}");
+            }
+        }
+        assert!(comes_first(&replacement, &operation("Restart", &json!({"phase": "Pending"}))));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 
 use crds::Reason;
 use crds::operation::{EtcdOperationStatus, OperationPhase};
+use crds::progress::OperationType;
 
 use super::{ObservedOperation, OperationAction, Verdict, verdict};
 use crate::action::{Action, RemovalReason};
@@ -79,6 +80,9 @@ fn begin(
     if !is_idle {
         return waits("waits until the cluster changes no member itself");
     }
+    if facts.participates(ordinal, member) && restarts_another(facts, plan, view, ordinal) {
+        return waits("waits until the member that is being restarted is back");
+    }
     match membership::remove(facts, view, (Some(ordinal), member), RemovalReason::Asked, Keep::Any) {
         Step::Act(action) => {
             if matches!(action, Action::RemoveMember { .. }) {
@@ -92,6 +96,12 @@ fn begin(
         Step::Wait(waiting) => waits(waiting.to_string()),
         Step::Rest => waits("waits until the member can be removed"),
     }
+}
+
+/// True while members are restarted one after the other, and another voter than this one is not back.
+fn restarts_another(facts: &Facts<'_>, plan: &Plan, view: &ClusterView<'_>, ordinal: Ordinal) -> bool {
+    let rolls = plan.report.status.operation.as_ref().is_some_and(|work| work.type_ == OperationType::Roll);
+    rolls && view.voters().any(|(o, member)| o != ordinal && facts.wait_for_voter(o, member).is_some())
 }
 
 /// Sets the volume of the removed member aside where the cluster's own plan cannot: the plan waits for the member's process to

@@ -302,3 +302,85 @@ fn a_member_that_the_others_need_is_not_replaced() {
     assert_eq!((refused.action, refused.status.phase), (None, Some(OperationPhase::Failed)));
     assert_eq!(refused.status.conditions[0].reason, "QuorumAtRisk");
 }
+
+/// Plans an operation, takes its step and keeps its status, as the operator does. Tells whether there was a step.
+pub fn advance(operation: &mut EtcdOperation, world: &mut World) -> bool {
+    let OperationPlan { action, mut status, .. } = next(operation, world);
+    match &action {
+        Some(OperationAction::Change(action)) => world.act(action).unwrap(),
+        Some(OperationAction::Annotate { key, value }) => {
+            world
+                .cluster
+                .metadata
+                .annotations
+                .get_or_insert_default()
+                .insert((*key).to_owned(), value.clone());
+            status.started_at.get_or_insert(Time(world.now));
+        }
+        Some(OperationAction::Defragment { member }) => status.members_done.push(member.name.clone()),
+        Some(OperationAction::Compact { revision }) => status.compacted_to = Some(*revision),
+        None => {}
+    }
+    operation.status = Some(status);
+    action.is_some()
+}
+
+pub fn phase(operation: &EtcdOperation) -> Option<OperationPhase> {
+    operation.status.as_ref()?.phase
+}
+
+#[test]
+fn work_that_waits_for_a_broken_member_goes_on_once_that_is_replaced() {
+    for type_ in ["Restart", "MoveLeader"] {
+        let mut world = world();
+        world.strand(1);
+        let (mut work, mut repair) = (operation(type_, &world), operation("ReplaceMember", &world));
+        repair.spec.member = Some("core-1".to_owned());
+        world.pass();
+        (0..5).for_each(|_| world.tick());
+        for _ in 0..100 {
+            let is_whole = world.voters().len() == 3 && !world.quarantined.is_empty();
+            assert!(!advance(&mut work, &mut world) || is_whole, "{type_} began beside the repair");
+            let next = dated(&repair, &world);
+            if let Some(OperationAction::Change(action)) = &next.action {
+                world.act(action).unwrap();
+            }
+            repair.status = Some(next.status);
+            world.pass();
+            world.tick();
+        }
+        assert_eq!([phase(&repair), phase(&work)], [Some(OperationPhase::Succeeded); 2], "{type_}");
+    }
+}
+
+/// The plan where the volume on a node that is gone is older than the operation.
+fn dated(operation: &EtcdOperation, world: &World) -> OperationPlan {
+    let mut observed = world.observe();
+    let stranded = observed.volumes.iter_mut().filter(|volume| world.volumes[&volume.ordinal.0].stranded);
+    stranded.for_each(|volume| volume.created_at = Some(jiff::Timestamp::UNIX_EPOCH));
+    next_of(operation, &observed)
+}
+
+#[test]
+fn a_member_that_works_is_not_removed_while_another_one_restarts() {
+    for size in [3, 5] {
+        let mut world = World::new(spec(size));
+        for _ in 0..80 {
+            world.pass();
+            world.tick();
+        }
+        let (mut restart, mut repair) = (operation("Restart", &world), operation("ReplaceMember", &world));
+        // The leader is the last to be restarted.
+        repair.spec.member = plan(&world.observe()).report.status.leader;
+        advance(&mut restart, &mut world);
+        for _ in 0..150 {
+            world.pass();
+            advance(&mut repair, &mut world);
+            advance(&mut restart, &mut world);
+            let at_work = world.voters().into_iter().filter(|member| world.alive(member)).count();
+            assert!(at_work + 1 >= usize::try_from(size).unwrap(), "two of {size} members are away");
+            world.tick();
+        }
+        assert_eq!([phase(&repair), phase(&restart)], [Some(OperationPhase::Succeeded); 2], "{size}");
+    }
+}
