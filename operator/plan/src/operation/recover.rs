@@ -2,11 +2,13 @@
 //! cluster's own plan ([`crate::recovery`]); this operation only watches it.
 
 use std::cmp::Reverse;
+use std::fmt::Display;
 
 use crds::Reason;
 use crds::conditions::whole_seconds;
 use crds::operation::{EtcdOperationStatus, MemberEvidence, OperationPhase, QuorumEvidence};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kvnode_contract::LogEnd;
 
 use super::{ObservedOperation, OperationAction, Verdict, cluster_steps, is_at_rest, verdict};
 use crate::facts::Facts;
@@ -184,16 +186,48 @@ fn lost(
     }
     match (kept.log, member.log) {
         // The survivor goes on with its whole log.
-        (Some(own), Some(others)) => (others > own).then(|| {
-            format!(
-                "{name} has a newer log than {survivor_name}, with writes that may have been acknowledged"
-            )
-        }),
+        (Some(own), Some(others)) => (others > own)
+            .then(|| format!("{name} has {}", beyond(&survivor_name, (kept, own), (member, others)))),
         (None, _) | (_, None) => (member.revision > kept.revision).then(|| {
-            let first = kept.revision + 1;
-            format!("{name} has revisions {first} to {}, which {survivor_name} lacks", member.revision)
+            let revisions = span(("revision", "revisions"), kept.revision + 1, member.revision);
+            format!("{name} has {revisions}, which {survivor_name} lacks")
         }),
     }
+}
+
+/// The entries of a newer log that the survivor lacks, and the revisions that they made. A member tells only where its log ends,
+/// so the text says where a bound is not exact.
+fn beyond(
+    survivor: &str,
+    (kept, own): (&ServingMember, LogEnd),
+    (member, others): (&ServingMember, LogEnd),
+) -> String {
+    let entries = |first: u64| span(("log entry", "log entries"), first, others.index);
+    // Of two logs that end in one term, the shorter one is the beginning of the other. Otherwise only what is committed is known
+    // to be in both.
+    let shared = if own.term == others.term { own.index } else { kept.raft_index.min(own.index) };
+    let mut text = match shared == own.index {
+        true => format!("{}, which {survivor} lacks", entries(shared + 1)),
+        false => format!("{}, of which {survivor} lacks some or all", entries(shared + 1)),
+    };
+    if member.raft_applied_index > shared && member.revision > kept.revision {
+        let revisions = span(("revision", "revisions"), kept.revision + 1, member.revision);
+        // What the survivor has yet to apply makes the first of these revisions again.
+        let bound = if kept.raft_applied_index == own.index { "" } else { "at most " };
+        text = format!("{text}; that loses {bound}{revisions}");
+    }
+    let applied = member.raft_applied_index.max(shared);
+    if applied < others.index {
+        let unapplied = entries(applied + 1);
+        text = format!(
+            "{text}; writes in {unapplied} have no revision there yet, and may have been acknowledged"
+        );
+    }
+    text
+}
+
+fn span<N: Display + PartialEq + Copy>((one, several): (&str, &str), first: N, last: N) -> String {
+    if first == last { format!("{one} {first}") } else { format!("{several} {first} to {last}") }
 }
 
 /// Puts on record what was confirmed. It has begun only once that is written.

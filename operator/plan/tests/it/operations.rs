@@ -38,7 +38,7 @@ pub fn next(operation: &EtcdOperation, world: &World) -> OperationPlan {
     next_of(operation, &world.observe())
 }
 
-fn next_of(operation: &EtcdOperation, observed: &Observed) -> OperationPlan {
+pub fn next_of(operation: &EtcdOperation, observed: &Observed) -> OperationPlan {
     let cluster_plan = plan(observed);
     plan_operation(&ObservedOperation {
         operation: operation.clone(),

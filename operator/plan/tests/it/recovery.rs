@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 
 use crds::operation::OperationPhase;
 use jiff::SignedDuration;
+use kvnode_contract::LogEnd;
+use operator_plan::Reading;
 use operator_plan::identity::RecoveryOutcome;
 use operator_plan::ids::MemberId;
+use operator_plan::observed::MemberAnswer;
 use operator_plan::operation::OperationAction;
 
-use crate::operations::{next, operation};
+use crate::operations::{next, next_of, operation};
 use crate::world::{Cut, UID, World, spec};
 
 fn run(world: &mut World, passes: u32) {
@@ -114,7 +117,7 @@ fn the_member_that_knows_most_is_proposed_and_what_others_have_is_told() {
     operation.spec.survivor = Some("core-0".to_owned());
     let evidence = next(&operation, &world).status.evidence.unwrap();
     assert_eq!(evidence.survivor, "core-0");
-    assert!(evidence.lost[0].starts_with("core-1 has a newer log"), "{:?}", evidence.lost);
+    assert!(evidence.lost[0].starts_with("core-1 has log entries"), "{:?}", evidence.lost);
 }
 
 /// The leader acknowledged a write when a quorum had it, and was lost before it could tell them.
@@ -131,7 +134,47 @@ fn a_write_that_its_member_does_not_know_to_be_committed_is_not_passed_over() {
     assert_eq!(evidence.members[1].log_index, i64::try_from(last).ok());
     operation.spec.survivor = Some("core-0".to_owned());
     let evidence = next(&operation, &world).status.evidence.unwrap();
-    assert!(evidence.lost[0].starts_with("core-1 has a newer log"), "{:?}", evidence.lost);
+    assert!(evidence.lost[0].starts_with("core-1 has log entries"), "{:?}", evidence.lost);
+}
+
+#[test]
+fn the_entries_and_revisions_that_would_be_lost_are_named() {
+    let world = without(5, &[2, 3, 4]);
+    let mut operation = operation("RecoverQuorum", &world);
+    operation.spec.survivor = Some("core-0".to_owned());
+    // Of core-0 and core-1: the term and the index of the last entry, the index that is applied, and the revision.
+    let lost = |members: [(u64, u64, u64, i64); 2]| {
+        let mut observed = world.observe();
+        for (answer, (term, index, applied, revision)) in observed.answers.values_mut().zip(members) {
+            let Reading::Fresh(MemberAnswer::Serving(member)) = answer else { panic!("{answer:?}") };
+            (member.log, member.revision) = (Some(LogEnd { term, index }), revision);
+            (member.raft_index, member.raft_applied_index) = (applied, applied);
+        }
+        next_of(&operation, &observed).status.evidence.unwrap().lost.concat()
+    };
+    for (members, told) in [
+        ([(2, 100, 100, 50), (1, 120, 90, 40)], ""),
+        (
+            [(2, 100, 100, 50), (2, 107, 107, 55)],
+            "core-1 has log entries 101 to 107, which core-0 lacks; that loses revisions 51 to 55",
+        ),
+        (
+            [(2, 100, 98, 48), (2, 101, 100, 50)],
+            "core-1 has log entry 101, which core-0 lacks; writes in log entry 101 have no revision there yet, and may have \
+             been acknowledged",
+        ),
+        (
+            [(2, 100, 98, 48), (2, 107, 107, 55)],
+            "core-1 has log entries 101 to 107, which core-0 lacks; that loses at most revisions 49 to 55",
+        ),
+        (
+            [(2, 110, 100, 50), (3, 105, 102, 51)],
+            "core-1 has log entries 101 to 105, of which core-0 lacks some or all; that loses at most revision 51; writes in \
+             log entries 103 to 105 have no revision there yet, and may have been acknowledged",
+        ),
+    ] {
+        assert_eq!(lost(members), told, "{members:?}");
+    }
 }
 
 #[test]
