@@ -111,7 +111,8 @@ pub struct EtcdClusterSpec {
     #[serde(default)]
     pub storage: Storage,
 
-    /// CPU and memory of each member. Default: requests of 100m and 256Mi, no limits.
+    /// CPU and memory of each member. Default: requests of 100m and 256Mi, no limits. If options.quotaBackendBytes is set and no
+    /// memory is, the request is 64Mi + 1.25 times that quota, and at least 256Mi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
 

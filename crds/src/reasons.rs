@@ -114,7 +114,7 @@ reasons! {
     VolumeFull: "A volume has no room for its member's log. The member waits." => "Raise spec.storage.size, or let volumes grow by themselves (spec.storage.autoGrow).",
     DiskLow: "A volume is nearly full. A member that cannot write its log ends." => "Raise spec.storage.size, or let volumes grow by themselves (spec.storage.autoGrow).",
     GrowthLimitReached: "The volumes would have grown by themselves, and are as large as spec.storage.autoGrow.maximum allows." => "Raise the maximum.",
-    MemoryLow: "A member has taken nearly all of the memory that it can have. The kernel ends it when it takes more." => "Raise the memory of spec.resources, or delete keys.",
+    MemoryLow: "A member takes more memory than it requests, or nearly all that it can have. Kubernetes may evict it, or the kernel may end it." => "Raise the memory of spec.resources, or delete keys.",
 
     // Certificates.
     CertificatesValid: "Every certificate in use is valid." => "Nothing.",

@@ -1309,7 +1309,9 @@ spec:
                 - message: "must be odd (1, 3, 5 or 7): an even member adds cost and no fault tolerance; use one less or one more"
                   rule: self % 2 == 1
               resources:
-                description: "CPU and memory of each member. Default: requests of 100m and 256Mi, no limits."
+                description: |-
+                  CPU and memory of each member. Default: requests of 100m and 256Mi, no limits. If options.quotaBackendBytes is set and no
+                  memory is, the request is 64Mi + 1.25 times that quota, and at least 256Mi.
                 nullable: true
                 properties:
                   claims:

@@ -12,13 +12,16 @@ use tonic::Code;
 /// The smallest quota that a spec may ask for.
 const QUOTA: &str = "options: {quotaBackendBytes: 67108864}";
 
+/// SpaceLow tells one thing at a time. With this request it has nothing to tell of memory.
+const MEMORY: &str = "resources: {requests: {cpu: 100m, memory: 512Mi}}";
+
 /// Writes of a megabyte each, of which there is no room for all.
 const WRITES_MAX: usize = 100;
 
 #[test]
 fn a_full_quota_gets_room_under_a_writer() {
     Scenario::run("quota_full", async |scenario| {
-        let cluster = Cluster::applied_with(scenario, "core", 3, &[QUOTA]).await?;
+        let cluster = Cluster::applied_with(scenario, "core", 3, &[QUOTA, MEMORY]).await?;
         let mut trial = Trial::on(scenario, cluster, Connections::Kept).await?;
         fill(&trial.cluster).await?;
         until("the operator to tell that it made room", HEAL_LIMIT, async || {

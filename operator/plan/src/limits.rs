@@ -61,6 +61,16 @@ pub const LOW_PERCENT: u64 = 85;
 /// up and down by the size of the data.
 pub const ENOUGH_PERCENT: u64 = 75;
 
+/// MiB that a member requests where the spec names neither memory nor a quota: enough for 150 MiB of data, and three members fit on a
+/// laptop.
+pub const MEMORY_REQUEST_MEBIBYTES: u64 = 256;
+
+/// MiB that a member takes without data: for the program, the newest entries of its log, and connections.
+pub const MEMORY_BASE_MEBIBYTES: u64 = 64;
+
+/// Memory that data takes, in percent of its size: the index has each key a second time.
+pub const MEMORY_PERCENT_OF_DATA: u64 = 125;
+
 /// Percent of a volume in use at which volumes grow by themselves where the spec does not say: what is left lasts until the
 /// storage has given more, which takes some clouds hours.
 pub const GROWTH_PERCENT: u64 = 80;

@@ -13,13 +13,15 @@ use crate::ids::Ordinal;
 use crate::limits;
 use crate::quota;
 use crate::reading::Reading;
+use crate::resources::memory;
+use crate::validate::quantity_bytes;
 use crate::volumes;
 
 /// Something that runs out: how it is told, and how much a member has in use of how much.
 struct Resource {
     reason: Reason,
     message: &'static str,
-    share: fn(&Facts<'_>, Ordinal) -> Option<(u64, u64)>,
+    share: fn(&Told<'_>, Ordinal) -> Option<(u64, u64)>,
 }
 
 const RESOURCES: [Resource; 3] = [
@@ -27,8 +29,8 @@ const RESOURCES: [Resource; 3] = [
         reason: Reason::DiskLow,
         message: "a volume is nearly full; raise spec.storage.size, or let volumes grow by themselves with \
             spec.storage.autoGrow",
-        share: |facts, ordinal| {
-            let room = facts.room(ordinal)?;
+        share: |told, ordinal| {
+            let room = told.facts.room(ordinal)?;
             Some((room.volume_bytes.saturating_sub(room.volume_free_bytes), room.volume_bytes))
         },
     },
@@ -36,18 +38,28 @@ const RESOURCES: [Resource; 3] = [
         reason: Reason::QuotaLow,
         message: "the data has nearly reached its quota; delete keys or raise spec.options.quotaBackendBytes, before \
             members refuse writes",
-        share: |facts, ordinal| {
-            let member = facts.serving(ordinal)?;
+        share: |told, ordinal| {
+            let member = told.facts.serving(ordinal)?;
             Some((member.size_bytes, member.quota_bytes?))
         },
     },
     Resource {
         reason: Reason::MemoryLow,
-        message: "a member has nearly all of the memory that it can have; raise the memory of spec.resources or delete keys, \
-            before the kernel ends the member",
-        share: |facts, ordinal| facts.room(ordinal).map(|room| (room.memory_bytes, room.memory_limit_bytes)),
+        message: "a member takes more memory than it requests, or nearly all that it can have; raise the memory of \
+            spec.resources or delete keys, before the member is evicted or ended",
+        share: memory_share,
     },
 ];
+
+/// A kubelet that is short of memory first evicts pods that take more than they request. So memory is low above the request,
+/// however much the node has left.
+fn memory_share(told: &Told<'_>, ordinal: Ordinal) -> Option<(u64, u64)> {
+    let room = told.facts.room(ordinal)?;
+    let request = memory::requested(&told.members.template).and_then(|request| quantity_bytes(&request.0));
+    let low_above = |bytes: u64| bytes.div_ceil(limits::LOW_PERCENT).saturating_mul(100);
+    let by_request = request.filter(|bytes| *bytes > 0).map_or(u64::MAX, low_above);
+    Some((room.memory_bytes, room.memory_limit_bytes.min(by_request)))
+}
 
 /// What is told instead of [`Reason::DiskLow`] once volumes have grown to the maximum.
 const AT_MAXIMUM: (Reason, &str) = (
@@ -73,11 +85,11 @@ pub(super) fn space_low(told: &Told<'_>, previous: &[Condition]) -> NewCondition
         // That no member tells of the alarm does not end it.
         return condition(ConditionStatus::True, Reason::QuotaFull, before.message.clone());
     }
-    if let Some((reason, message)) = low(facts, before) {
+    if let Some((reason, message)) = low(told, before) {
         return condition(ConditionStatus::True, reason, message.to_owned());
     }
     let is_known =
-        |resource: &Resource| facts.pods().any(|pod| (resource.share)(facts, pod.ordinal).is_some());
+        |resource: &Resource| facts.pods().any(|pod| (resource.share)(told, pod.ordinal).is_some());
     if !RESOURCES.iter().any(is_known) {
         let message = "no member tells how much room it has".to_owned();
         return condition(ConditionStatus::Unknown, Reason::NotYetObserved, message);
@@ -94,16 +106,17 @@ pub(super) fn space_low(told: &Told<'_>, previous: &[Condition]) -> NewCondition
 }
 
 /// The first resource of which little is left.
-fn low(facts: &Facts<'_>, before: Option<&Condition>) -> Option<(Reason, &'static str)> {
+fn low(told: &Told<'_>, before: Option<&Condition>) -> Option<(Reason, &'static str)> {
+    let facts = told.facts;
     RESOURCES.iter().find_map(|Resource { reason, message, share }| {
-        let told = match reason {
+        let words = match reason {
             Reason::DiskLow if volumes::are_at_maximum(facts) => AT_MAXIMUM,
             _ => (*reason, *message),
         };
-        let was_low = before.is_some_and(|before| before.reason == told.0.as_str());
+        let was_low = before.is_some_and(|before| before.reason == words.0.as_str());
         let percent = if was_low { limits::ENOUGH_PERCENT } else { limits::LOW_PERCENT };
         let is_low = |(used, all): (u64, u64)| used > all / 100 * percent;
-        facts.pods().any(|pod| share(facts, pod.ordinal).is_some_and(is_low)).then_some(told)
+        facts.pods().any(|pod| share(told, pod.ordinal).is_some_and(is_low)).then_some(words)
     })
 }
 

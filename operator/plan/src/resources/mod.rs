@@ -4,6 +4,7 @@ mod backup_job;
 mod certificate;
 mod identity;
 mod job;
+pub(crate) mod memory;
 mod network_policy;
 mod overlay;
 mod pdb;

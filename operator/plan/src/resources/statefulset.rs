@@ -22,6 +22,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kvnode_contract::MEMBERS_FILE;
 
+use super::memory;
 use super::overlay::decorate;
 use super::template::MemberTemplate;
 use super::{
@@ -132,10 +133,22 @@ fn claim_template(cluster: &ValidatedCluster, existing: Option<&StatefulSetView>
 
 /// The pod template as this operator makes it, with what the user wants different.
 pub(super) fn render(cluster: &ValidatedCluster) -> PodTemplateSpec {
-    let mut template = base(cluster);
-    if let Some(patch) = &cluster.spec.pod_template {
-        // `validate` let only such a patch pass as can be merged.
-        let _refused = overlay(&mut template, patch);
+    let patched = |mut template| {
+        if let Some(patch) = &cluster.spec.pod_template {
+            // `validate` let only such a patch pass as can be merged.
+            let _refused = overlay(&mut template, patch);
+        }
+        template
+    };
+    let mut template = patched(base(cluster));
+    let quota = cluster.spec.options.as_ref().and_then(|options| options.quota_backend_bytes);
+    if let Some(quota_bytes) = quota.and_then(|bytes| u64::try_from(bytes).ok()) {
+        // Without the default it shows whether the user says anything of memory, in either place.
+        let mut asked = base(cluster);
+        memory::set_resources(&mut asked, cluster.spec.resources.clone());
+        if memory::requested(&patched(asked)).is_none() {
+            memory::request_for(&mut template, quota_bytes);
+        }
     }
     template
 }
@@ -394,12 +407,13 @@ fn options(cluster: &ValidatedCluster) -> Vec<String> {
     .collect()
 }
 
-/// What a member needs to run with little data: three of them fit on a laptop. The quota does not say how much data will come, so
-/// more is reserved only where the spec asks for it. `operator/docs/sizing.md` says how much that should be.
+/// What a member needs to run with little data: three of them fit on a laptop. The default quota does not say how much data will
+/// come, so more is reserved only where the spec names a quota or asks for it (`memory`).
 fn default_resources() -> ResourceRequirements {
     let quantity = |name: &str, value: &str| (name.to_owned(), Quantity(value.to_owned()));
+    let memory = format!("{}Mi", limits::MEMORY_REQUEST_MEBIBYTES);
     ResourceRequirements {
-        requests: Some(BTreeMap::from([quantity("cpu", "100m"), quantity("memory", "256Mi")])),
+        requests: Some(BTreeMap::from([quantity("cpu", "100m"), quantity("memory", &memory)])),
         ..ResourceRequirements::default()
     }
 }

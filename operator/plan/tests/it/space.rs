@@ -3,11 +3,13 @@
 use crds::conditions::{ConditionType, find};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use operator_plan::observed::MemberAnswer;
+use operator_plan::resources::member_template;
+use operator_plan::validate::validate;
 use operator_plan::{Action, Reading};
 use serde_json::json;
 
 use crate::updates::at_rest;
-use crate::world::{World, plan, spec};
+use crate::world::{World, plan, settings, spec};
 
 /// What may be under way when room runs out.
 const CHANGES: [&str; 8] =
@@ -152,4 +154,45 @@ fn that_one_thing_was_low_lowers_the_bar_for_no_other() {
     world.command("use-volumes 6");
     run(&mut world, 1);
     assert_eq!(told(&world).reason, "EnoughSpace");
+}
+
+#[test]
+fn memory_is_low_above_the_request_however_much_the_node_has_left() {
+    let mut world = at_rest();
+    let reason = |mebibytes: u64| {
+        let mut seen = world.observe();
+        for answer in seen.answers.values_mut() {
+            if let Reading::Fresh(MemberAnswer::Serving(member)) = answer {
+                let room = member.room.as_mut().expect("it tells");
+                (room.memory_bytes, room.memory_limit_bytes) = (mebibytes << 20, 64 << 30);
+            }
+        }
+        world.cluster.status = Some(plan(&seen).report.status);
+        told(&world).reason
+    };
+    let (low, enough) = ("MemoryLow", "EnoughSpace");
+    assert_eq!([256, 257, 240, 220, 240].map(reason), [enough, low, low, enough, enough]);
+}
+
+#[test]
+fn the_request_follows_a_quota_unless_the_spec_says_something_of_memory() {
+    let quota = |mebibytes: u64| json!({"quotaBackendBytes": mebibytes << 20});
+    let limit = json!({"limits": {"memory": "1Gi"}});
+    let patch = json!({"spec": {"containers": [{"name": "kvnode", "resources": limit}]}});
+    for (spec, request) in [
+        (json!({}), Some("256Mi")),
+        (json!({"options": quota(64)}), Some("256Mi")),
+        (json!({"options": quota(256)}), Some("384Mi")),
+        (json!({"options": quota(8192)}), Some("10304Mi")),
+        (json!({"options": quota(1024), "resources": {"requests": {"cpu": "2"}}}), Some("1344Mi")),
+        (json!({"options": quota(1024), "resources": {"requests": {"memory": "300Mi"}}}), Some("300Mi")),
+        // A request above the limit would make the pod invalid.
+        (json!({"options": quota(1024), "resources": limit}), None),
+        (json!({"options": quota(1024), "podTemplate": patch}), Some("256Mi")),
+    ] {
+        let world = World::new(serde_json::from_value(spec.clone()).unwrap());
+        let template = member_template(&validate(&world.cluster, &settings()).unwrap(), None, None).template;
+        let member = serde_json::to_value(&template.spec.unwrap().containers[0]).unwrap();
+        assert_eq!(member["resources"]["requests"]["memory"].as_str(), request, "{spec}");
+    }
 }
