@@ -1,4 +1,4 @@
-//! `EtcdOperation`: one-shot work on a cluster, with a record of how it went.
+//! `EtcdOperation`: work on a cluster, once or by a schedule, with a record of how it went.
 #![expect(clippy::duplicated_attributes, reason = "print columns share attributes")]
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -7,11 +7,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::conditions::{ConditionType, find};
+use crate::cron::{CRON_RULE, CRON_WORDS};
 use crate::progress::{Progress, Wait};
 use crate::reasons::Reason;
 use crate::store::NameRef;
 
-/// One-shot work on a cluster, with a record of how it went.
+/// Work on a cluster, once or by a schedule, with a record of how it went.
 #[derive(CustomResource, Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[kube(
     group = "kvnode.io",
@@ -25,12 +26,15 @@ use crate::store::NameRef;
     derive = "PartialEq",
     selectable = ".spec.clusterRef.name",
     selectable = ".status.phase",
-    doc = "One-shot work on a cluster, with a record of how it went.",
+    doc = "Work on a cluster, once or by a schedule, with a record of how it went.",
     printcolumn(name = "Cluster", type_ = "string", json_path = ".spec.clusterRef.name"),
     printcolumn(name = "Type", type_ = "string", json_path = ".spec.type"),
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
     printcolumn(name = "Percent", type_ = "integer", json_path = ".status.progress.percent"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(name = "Schedule", type_ = "string", json_path = ".spec.schedule", priority = 1),
+    printcolumn(name = "Last", type_ = "date", json_path = ".status.lastScheduleTime", priority = 1),
+    printcolumn(name = "Next", type_ = "string", json_path = ".status.nextScheduleTime", priority = 1),
     printcolumn(
         name = "Message",
         type_ = "string",
@@ -44,7 +48,12 @@ use crate::store::NameRef;
     validation = Rule::new("self.type == 'RecoverQuorum' || !(has(self.survivor) || has(self.confirm))").message("survivor and confirm are only for type RecoverQuorum"),
     validation = Rule::new("self.type == 'ReplaceMember' ? has(self.member) : !has(self.member) || self.type == 'MoveLeader'").message("member is only for types MoveLeader and ReplaceMember, and ReplaceMember needs it"),
     validation = Rule::new("has(self.compact) == (self.type == 'Compact')").message("compact is only for type Compact, which needs it"),
-    validation = Rule::new("!has(self.certificates) || self.type == 'RotateCertificates'").message("certificates is only for type RotateCertificates")
+    validation = Rule::new("!has(self.certificates) || self.type == 'RotateCertificates'").message("certificates is only for type RotateCertificates"),
+    validation = Rule::new("has(self.schedule) == has(oldSelf.schedule)").message("a schedule can be changed, but not added or removed: create another EtcdOperation"),
+    validation = Rule::new("!has(self.schedule) || !(self.type in ['ReplaceMember', 'RecoverQuorum'])").message("a repair is not repeated: remove schedule"),
+    validation = Rule::new("!has(self.schedule) || !has(self.compact) || has(self.compact.keepRevisions)").message("a revision is forgotten only once: with a schedule, set compact.keepRevisions instead"),
+    validation = Rule::new("!has(self.schedule) || !has(self.ttlSecondsAfterFinished)").message("an operation with a schedule does not end: remove ttlSecondsAfterFinished"),
+    validation = Rule::new("has(self.schedule) || !has(self.timeZone)").message("timeZone is only for a schedule: set one, or remove timeZone")
 )]
 pub struct EtcdOperationSpec {
     /// The cluster to work on, in the same namespace.
@@ -71,6 +80,16 @@ pub struct EtcdOperationSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub confirm: Option<String>,
+    /// Repeats the work at these times, as five cron fields: minute, hour, day of month, month, day of week. A time that comes
+    /// during a run is left out. Not for ReplaceMember and RecoverQuorum. Default: the work is done once, now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 9, max = 128))]
+    #[x_kube(validation = Rule::new(CRON_RULE).message(CRON_WORDS))]
+    pub schedule: Option<String>,
+    /// Time zone of the schedule, a name of the IANA database such as `Europe/Berlin`. Default: UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub time_zone: Option<String>,
     /// Seconds that an operation may wait to begin, and then that it may take, before it is given up. The time until a
     /// maintenance window opens does not count. A RecoverQuorum that was confirmed is not given up.
     #[serde(default = "default_timeout")]
@@ -83,6 +102,21 @@ pub struct EtcdOperationSpec {
 }
 
 impl EtcdOperation {
+    /// True if there is work to do or to wait for. That is not so after the end, nor between the runs of a schedule.
+    pub fn is_under_way(&self) -> bool {
+        match self.status.as_ref().and_then(|status| status.phase) {
+            None => self.spec.schedule.is_none(),
+            Some(OperationPhase::Pending | OperationPhase::Running) => true,
+            Some(OperationPhase::Scheduled | OperationPhase::Succeeded | OperationPhase::Failed) => false,
+        }
+    }
+
+    /// When the work was asked for: by the creation of this object, or by the schedule for its latest run.
+    pub fn asked_at(&self) -> Option<&Time> {
+        let due = self.status.as_ref().and_then(|status| status.last_schedule_time.as_ref());
+        due.or(self.metadata.creation_timestamp.as_ref())
+    }
+
     /// True if it was waiting for a maintenance window when it was last looked at.
     pub fn waits_for_window(&self) -> bool {
         let conditions = self.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
@@ -154,6 +188,8 @@ impl OperationKind {
 /// Where an operation stands. Its conditions say the same, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum OperationPhase {
+    /// It has a schedule and waits for the first run.
+    Scheduled,
     /// Not begun; the message says what it waits for.
     Pending,
     /// Under way.
@@ -231,9 +267,15 @@ pub struct EtcdOperationStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// Pending, Running, Succeeded or Failed.
+    /// Pending, Running, Succeeded or Failed; with a schedule that of the latest run, and Scheduled before the first one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phase: Option<OperationPhase>,
+    /// With a schedule: when the latest run was due. The other fields tell of that run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_schedule_time: Option<Time>,
+    /// With a schedule: when the next run is due.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_schedule_time: Option<Time>,
     /// When it began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Time>,

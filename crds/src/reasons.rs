@@ -152,7 +152,7 @@ reasons! {
     StoredObjectKept: "The stored object could not be deleted. It stays, if there is one." => "Delete it by hand at the location the message names.",
 
     // Schedules.
-    Scheduled: "The next backup has a time." => "Nothing.",
+    Scheduled: "The next backup, or the next run of an operation, has a time." => "Nothing.",
     Suspended: "The schedule is suspended." => "Set suspend to false.",
     UnknownTimeZone: "The time zone is not in the IANA database." => "Use a name such as Europe/Berlin or UTC.",
     MalformedSchedule: "The schedule cannot be read, or never comes." => "Use five cron fields, for example '0 3 * * *'.",

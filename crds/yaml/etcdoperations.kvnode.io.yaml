@@ -32,6 +32,18 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .spec.schedule
+      name: Schedule
+      priority: 1
+      type: string
+    - jsonPath: .status.lastScheduleTime
+      name: Last
+      priority: 1
+      type: date
+    - jsonPath: .status.nextScheduleTime
+      name: Next
+      priority: 1
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Message
       priority: 1
@@ -39,10 +51,10 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: One-shot work on a cluster, with a record of how it went.
+        description: Work on a cluster, once or by a schedule, with a record of how it went.
         properties:
           spec:
-            description: One-shot work on a cluster, with a record of how it went.
+            description: Work on a cluster, once or by a schedule, with a record of how it went.
             properties:
               certificates:
                 description: |-
@@ -97,11 +109,32 @@ spec:
                 minLength: 1
                 nullable: true
                 type: string
+              schedule:
+                description: |-
+                  Repeats the work at these times, as five cron fields: minute, hour, day of month, month, day of week. A time that comes
+                  during a run is left out. Not for ReplaceMember and RecoverQuorum. Default: the work is done once, now.
+                maxLength: 128
+                minLength: 9
+                nullable: true
+                type: string
+                x-kubernetes-validations:
+                - message: >-
+                    must be five cron fields separated by single spaces (minute hour day-of-month
+                    month day-of-week), each within its range, for example '0 3 * * *' for 03:00 every
+                    day
+                  rule: >-
+                    self.matches('(?i)^([*]|[0-5]?[0-9](-[0-5]?[0-9])?)(/[1-9][0-9]?)?(,([*]|[0-5]?[0-9](-[0-5]?[0-9])?)(/[1-9][0-9]?)?)* ([*]|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?)(/[1-9][0-9]?)?(,([*]|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?)(/[1-9][0-9]?)?)* ([?]|([*]|(LW?|(0?[1-9]|[12][0-9]|3[01])W?)(-(LW?|(0?[1-9]|[12][0-9]|3[01])W?))?)(/[1-9][0-9]?)?(,([*]|(LW?|(0?[1-9]|[12][0-9]|3[01])W?)(-(LW?|(0?[1-9]|[12][0-9]|3[01])W?))?)(/[1-9][0-9]?)?)*) ([*]|(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC))?)(/[1-9][0-9]?)?(,([*]|(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC))?)(/[1-9][0-9]?)?)* ([?]|([*]|([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(#[1-5L]|L)?(-([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(#[1-5L]|L)?)?)(/[1-9][0-9]?)?(,([*]|([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(#[1-5L]|L)?(-([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(#[1-5L]|L)?)?)(/[1-9][0-9]?)?)*)$')
               survivor:
                 description: |-
                   RecoverQuorum: the member whose data the cluster goes on with. Default: the one with the newest log. It may be changed
                   until `confirm` is given.
                 maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
+              timeZone:
+                description: "Time zone of the schedule, a name of the IANA database such as `Europe/Berlin`. Default: UTC."
+                maxLength: 64
                 minLength: 1
                 nullable: true
                 type: string
@@ -164,6 +197,16 @@ spec:
               rule: has(self.compact) == (self.type == 'Compact')
             - message: certificates is only for type RotateCertificates
               rule: "!has(self.certificates) || self.type == 'RotateCertificates'"
+            - message: "a schedule can be changed, but not added or removed: create another EtcdOperation"
+              rule: has(self.schedule) == has(oldSelf.schedule)
+            - message: "a repair is not repeated: remove schedule"
+              rule: "!has(self.schedule) || !(self.type in ['ReplaceMember', 'RecoverQuorum'])"
+            - message: "a revision is forgotten only once: with a schedule, set compact.keepRevisions instead"
+              rule: "!has(self.schedule) || !has(self.compact) || has(self.compact.keepRevisions)"
+            - message: "an operation with a schedule does not end: remove ttlSecondsAfterFinished"
+              rule: "!has(self.schedule) || !has(self.ttlSecondsAfterFinished)"
+            - message: "timeZone is only for a schedule: set one, or remove timeZone"
+              rule: has(self.schedule) || !has(self.timeZone)
           status:
             default:
               observedGeneration: -1
@@ -332,11 +375,21 @@ spec:
                 - survivor
                 - token
                 type: object
+              lastScheduleTime:
+                description: "With a schedule: when the latest run was due. The other fields tell of that run."
+                format: date-time
+                nullable: true
+                type: string
               membersDone:
                 description: "Defragment: members that are done, by name."
                 items:
                   type: string
                 type: array
+              nextScheduleTime:
+                description: "With a schedule: when the next run is due."
+                format: date-time
+                nullable: true
+                type: string
               observedGeneration:
                 description: "`metadata.generation` this status is about."
                 format: int64
@@ -344,12 +397,14 @@ spec:
                 type: integer
               phase:
                 description: |-
-                  Pending, Running, Succeeded or Failed.
+                  Pending, Running, Succeeded or Failed; with a schedule that of the latest run, and Scheduled before the first one.
+                  Scheduled: It has a schedule and waits for the first run.
                   Pending: Not begun; the message says what it waits for.
                   Running: Under way.
                   Succeeded: Done.
                   Failed: Given up; the message says why.
                 enum:
+                - Scheduled
                 - Pending
                 - Running
                 - Succeeded

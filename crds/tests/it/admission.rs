@@ -430,6 +430,31 @@ fn an_operation_has_what_its_type_needs_and_nothing_else() {
 }
 
 #[test]
+fn only_work_that_can_be_repeated_has_a_schedule() {
+    let nightly = |more: Value| {
+        let mut spec = json!({"clusterRef": {"name": "core"}, "type": "Restart", "schedule": "0 3 * * *"});
+        spec.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        spec
+    };
+    accepts("EtcdOperation", nightly(json!({"type": "Compact", "compact": {"keepRevisions": 9}})), None);
+    let later = json!({"schedule": "0 4 * * *", "timeZone": "Europe/Berlin"});
+    accepts("EtcdOperation", nightly(later), Some(nightly(json!({}))));
+    for (more, words) in [
+        (json!({"type": "RecoverQuorum"}), "a repair is not repeated"),
+        (json!({"type": "ReplaceMember", "member": "core-1"}), "a repair is not repeated"),
+        (json!({"type": "Compact", "compact": {"revision": 7}}), "set compact.keepRevisions"),
+        (json!({"ttlSecondsAfterFinished": 60}), "remove ttlSecondsAfterFinished"),
+        (json!({"schedule": "every night"}), "five cron fields"),
+    ] {
+        refuses("EtcdOperation", nightly(more), None, words);
+    }
+    let mut once = json!({"clusterRef": {"name": "core"}, "type": "Restart"});
+    refuses("EtcdOperation", nightly(json!({})), Some(once.clone()), "not added or removed");
+    once["timeZone"] = json!("UTC");
+    refuses("EtcdOperation", once, None, "only for a schedule");
+}
+
+#[test]
 fn a_recovery_of_quorum_is_confirmed_after_it_was_created() {
     let with = |more: Value| {
         let mut spec = json!({"clusterRef": {"name": "core"}, "type": "RecoverQuorum"});

@@ -1,10 +1,15 @@
-//! Cron with time zones: when a backup is due, or a maintenance window opens. The zones are compiled in; nothing is read from
-//! the machine.
+//! Cron with time zones: when a backup or an operation is due, or a maintenance window opens. The zones are compiled in; nothing
+//! is read from the machine.
 
+use std::time::Duration;
+
+use crds::Reason;
 use croner::Cron;
 use croner::parser::{CronParser, Seconds, Year};
 use jiff::Timestamp;
 use jiff::tz::{TimeZone, TimeZoneDatabase};
+
+use crate::limits;
 
 /// A schedule that can be followed.
 #[derive(Clone, Debug)]
@@ -25,6 +30,22 @@ pub enum ClockError {
     /// The expression reads and never comes, as 30 February.
     #[error("schedule {0:?} never comes; use five cron fields, for example '0 3 * * *'")]
     Never(String),
+}
+
+impl ClockError {
+    /// The reason of a condition that tells of it.
+    pub fn reason(&self) -> Reason {
+        match self {
+            Self::UnknownTimeZone(_) => Reason::UnknownTimeZone,
+            Self::Malformed { .. } | Self::Never(_) => Reason::MalformedSchedule,
+        }
+    }
+}
+
+/// How soon to look again, so that `next` is not missed.
+pub fn recheck(next: Timestamp, now: Timestamp) -> Duration {
+    let seconds = u64::try_from(next.as_second() - now.as_second()).unwrap_or(0);
+    Duration::from_secs(seconds.clamp(1, limits::RECHECK_IDLE.as_secs()))
 }
 
 impl Clock {

@@ -1,13 +1,13 @@
-//! An `EtcdOperation`: one step of one-shot work, and its report.
+//! An `EtcdOperation`: one step of its work, and its report.
 //!
 //! A step is never decided on a cache: what the caches show to be due is planned again from a fresh look. One that is
-//! finished, or waits for another, costs no look at all.
+//! finished, or waits for another or for its schedule, costs no look at all.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crds::conditions::whole_seconds;
-use crds::operation::{EtcdOperationStatus, OperationKind, OperationPhase};
+use crds::operation::{EtcdOperationStatus, OperationKind};
 use crds::{EtcdCluster, EtcdOperation};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -64,7 +64,7 @@ impl Controller for Operations {
             operation: Arc::unwrap_or_clone(operation),
             _changing: None,
         };
-        let Some(cluster) = cluster.filter(|_| !is_finished(&seen.operation) && seen.ahead.is_empty()) else {
+        let Some(cluster) = cluster.filter(|_| seen.operation.is_under_way() && seen.ahead.is_empty()) else {
             return Ok(Some(seen));
         };
         seen.cluster = look(ctx, Arc::clone(&cluster), From::Caches).await?;
@@ -185,11 +185,6 @@ fn recovers(operation: &EtcdOperation) -> bool {
     operation.spec.type_ == OperationKind::RecoverQuorum
 }
 
-fn is_finished(operation: &EtcdOperation) -> bool {
-    let phase = operation.status.as_ref().and_then(|status| status.phase);
-    phase.is_some_and(|phase| matches!(phase, OperationPhase::Succeeded | OperationPhase::Failed))
-}
-
 /// Whether an older operation on the same cluster has to end before this one begins. Most operations need a cluster that serves,
 /// so a recovery of its quorum does not wait for them. It waits for an older recovery only until that was confirmed: if the
 /// chosen member is lost as well, this one chooses again. One that waits for a maintenance window, perhaps for days, holds up none.
@@ -198,7 +193,7 @@ fn is_finished(operation: &EtcdOperation) -> bool {
 /// apart: the others take a step only in a cluster at rest, and a member that works is not removed while another one restarts.
 fn comes_first(older: &EtcdOperation, operation: &EtcdOperation) -> bool {
     let has_begun = older.status.as_ref().is_some_and(|status| status.started_at.is_some());
-    let ends_first = !is_finished(older) && !older.waits_for_window();
+    let ends_first = older.is_under_way() && !older.waits_for_window();
     ends_first
         && match operation.spec.type_ {
             OperationKind::RecoverQuorum => recovers(older) && !has_begun,
@@ -211,7 +206,7 @@ fn comes_first(older: &EtcdOperation, operation: &EtcdOperation) -> bool {
 
 /// Operations on the same cluster that come first, by name; of the same age, the name decides.
 fn ahead(ctx: &Context, operation: &EtcdOperation, namespace: &str) -> Vec<String> {
-    let age = |o: &EtcdOperation| (o.metadata.creation_timestamp.as_ref().map(|t| t.0), o.name_any());
+    let age = |o: &EtcdOperation| (o.asked_at().map(|t| t.0), o.name_any());
     let own = age(operation);
     let older = ctx.caches.operations.state_filter(|other| {
         other.metadata.namespace.as_deref() == Some(namespace)
@@ -266,6 +261,16 @@ mod tests {
             }
         }
         assert!(comes_first(&replacement, &operation("Restart", &json!({"phase": "Pending"}))));
+    }
+
+    #[test]
+    fn a_schedule_holds_up_other_work_only_during_a_run() {
+        let next = operation("MoveLeader", &json!({"phase": "Pending"}));
+        for (phase, first) in [(Value::Null, false), (json!("Scheduled"), false), (json!("Running"), true)] {
+            let mut nightly = operation("Defragment", &json!({"phase": phase}));
+            nightly.spec.schedule = Some("0 3 * * *".to_owned());
+            assert_eq!(comes_first(&nightly, &next), first, "{phase}");
+        }
     }
 
     #[test]

@@ -75,18 +75,19 @@ impl Task {
         Self::new("EtcdBackup", &backup.metadata, phase, conditions)
     }
 
-    /// An operation.
+    /// An operation. One that waits for its schedule has nothing left to do.
     pub fn of_operation(operation: &EtcdOperation) -> Self {
         let status = operation.status.as_ref();
         let phase = match status.and_then(|status| status.phase) {
             None | Some(OperationPhase::Pending) => Phase::Pending,
             Some(OperationPhase::Running) => Phase::Running,
-            Some(OperationPhase::Succeeded) => Phase::Succeeded,
+            Some(OperationPhase::Scheduled | OperationPhase::Succeeded) => Phase::Succeeded,
             Some(OperationPhase::Failed) => Phase::Failed,
         };
         let conditions = status.map(|status| status.conditions.as_slice()).unwrap_or_default();
         let steps = status.and_then(|status| status.progress.as_ref()).map(steps);
-        Self { steps, ..Self::new("EtcdOperation", &operation.metadata, phase, conditions) }
+        let since = operation.asked_at().map(|time| time.0);
+        Self { steps, since, ..Self::new("EtcdOperation", &operation.metadata, phase, conditions) }
     }
 
     /// A user: it is done while its condition says that it is ready.

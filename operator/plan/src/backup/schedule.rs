@@ -1,7 +1,6 @@
 //! When the next backup is made, and which ones may go.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use crds::backup::{BackupPhase, EtcdBackupSpec};
 use crds::conditions::{ConditionStatus, ConditionType, NewCondition, find, set_condition, whole_seconds};
@@ -14,7 +13,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time
 
 use super::retention;
 use super::{ObservedSchedule, SchedulePlan};
-use crate::clock::{Clock, ClockError};
+use crate::clock::{Clock, recheck};
 use crate::limits;
 use crate::report::{Note, NoteKind, Related};
 use crate::resources::{Component, labels_without_owner};
@@ -49,7 +48,7 @@ pub fn plan_schedule(observed: &ObservedSchedule) -> SchedulePlan {
     let ready = match (&clock, observed.cluster.is_some(), spec.suspend) {
         (Err(error), ..) => {
             plan.status.next_schedule_time = None;
-            no(clock_reason(error), error.to_string())
+            no(error.reason(), error.to_string())
         }
         (Ok(_), false, _) => {
             plan.status.next_schedule_time = None;
@@ -135,13 +134,6 @@ fn no(reason: Reason, message: String) -> NewCondition {
     NewCondition { type_: ConditionType::Ready, status: ConditionStatus::False, reason, message }
 }
 
-fn clock_reason(error: &ClockError) -> Reason {
-    match error {
-        ClockError::UnknownTimeZone(_) => Reason::UnknownTimeZone,
-        ClockError::Malformed { .. } | ClockError::Never(_) => Reason::MalformedSchedule,
-    }
-}
-
 /// Makes the backup that is due, if one is, and says when the next one is.
 fn follow(observed: &ObservedSchedule, clock: &Clock, plan: &mut SchedulePlan) -> NewCondition {
     if let Err(why) = check_size(&observed.schedule.metadata) {
@@ -151,8 +143,7 @@ fn follow(observed: &ObservedSchedule, clock: &Clock, plan: &mut SchedulePlan) -
     let now = observed.now;
     if let Some(next) = clock.next(now) {
         plan.status.next_schedule_time = Some(Time(next));
-        let seconds = u64::try_from(next.as_second() - now.as_second()).unwrap_or(0);
-        plan.recheck = Duration::from_secs(seconds.clamp(1, limits::RECHECK_IDLE.as_secs()));
+        plan.recheck = recheck(next, now);
     }
     if let Some(due) = clock.last(now).filter(|due| *due > covered_until(observed)) {
         let late = now.as_second() - due.as_second();

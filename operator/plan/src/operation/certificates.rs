@@ -14,7 +14,7 @@ use crate::validate::Mode;
 
 pub(super) fn rotate(observed: &ObservedOperation<'_>, facts: &Facts<'_>, plan: &Plan) -> Verdict {
     let cluster = facts.cluster;
-    let Some(since) = observed.operation.metadata.creation_timestamp.as_ref().map(|time| time.0) else {
+    let Some(since) = observed.operation.asked_at().map(|time| time.0) else {
         return verdict(OperationPhase::Pending, Reason::NotYetObserved, "it was not created yet");
     };
     let scope = observed.operation.spec.certificates.unwrap_or_default();

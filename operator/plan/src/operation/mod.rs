@@ -1,4 +1,4 @@
-//! `EtcdOperation`: one-shot work, most of it begun only when the cluster is at rest and safe to work on.
+//! `EtcdOperation`: work that is done once or by a schedule, most of it begun only when the cluster is at rest and safe to work on.
 //!
 //! Its own status is its record: what was asked for once must not be done twice.
 
@@ -6,6 +6,7 @@ mod certificates;
 mod compact;
 mod recover;
 mod replace;
+mod schedule;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -121,10 +122,16 @@ pub fn plan_operation(observed: &ObservedOperation<'_>) -> OperationPlan {
         delete: Expiry::Keep,
         recheck: limits::RECHECK_IDLE,
     };
-    if matches!(before.phase, Some(OperationPhase::Succeeded | OperationPhase::Failed)) {
+    let clock = schedule::clock(observed);
+    plan.status.next_schedule_time = clock.as_ref().and_then(|clock| schedule::next(clock, observed.now));
+    if !observed.operation.is_under_way() {
         hold_for(&mut plan.status.conditions, plan.status.observed_generation);
-        plan.delete = expiry(observed, &before);
-        plan.recheck = until_expiry(observed, &before);
+        match clock {
+            Some(clock) => schedule::between_runs(observed, clock, &mut plan),
+            None => {
+                (plan.delete, plan.recheck) = (expiry(observed, &before), until_expiry(observed, &before))
+            }
+        }
         return plan;
     }
     let verdict = match timed_out(observed) {
@@ -177,21 +184,23 @@ fn timed_out(observed: &ObservedOperation<'_>) -> Option<Verdict> {
     if recover::recorded(observed).is_some() || observed.operation.waits_for_window() {
         return None;
     }
-    let created = observed.operation.metadata.creation_timestamp.as_ref()?.0;
+    let asked = observed.operation.asked_at()?.0;
     let began = observed.operation.status.as_ref().and_then(|status| Some(status.started_at.as_ref()?.0));
     let opened = match maintenance(observed) {
         Maintenance::Anytime => None,
         Maintenance::Open { since } => Some(since),
         Maintenance::Closed { .. } => return None,
     };
-    let since = [Some(created), began, opened].into_iter().flatten().max()?;
+    let since = [Some(asked), began, opened].into_iter().flatten().max()?;
     let timeout = observed.operation.spec.timeout_seconds;
     if observed.now.as_second() - since.as_second() <= timeout {
         return None;
     }
-    let message = format!(
-        "not done within {timeout} s (spec.timeoutSeconds); create another EtcdOperation to try again"
-    );
+    let again = match observed.operation.spec.schedule {
+        Some(_) => "the next run tries again",
+        None => "create another EtcdOperation to try again",
+    };
+    let message = format!("not done within {timeout} s (spec.timeoutSeconds); {again}");
     Some(verdict(OperationPhase::Failed, Reason::DeadlineExceeded, message))
 }
 
@@ -254,27 +263,30 @@ fn is_at_rest(facts: &Facts<'_>, plan: &Plan) -> bool {
         && plan.report.status.operation.is_none()
 }
 
-/// The annotation is set once, to this operation's UID; the cluster's own rollout does the rest.
+/// The annotation is set once, to this operation's UID and the time of its run; the cluster's own rollout does the rest.
 fn restart(observed: &ObservedOperation<'_>, facts: &Facts<'_>, plan: &Plan) -> Verdict {
     let at_rest = is_at_rest(facts, plan);
-    let uid = observed.operation.metadata.uid.clone().unwrap_or_default();
+    let mut run = observed.operation.metadata.uid.clone().unwrap_or_default();
+    if let Some(due) = observed.operation.status.as_ref().and_then(|s| s.last_schedule_time.as_ref()) {
+        run = format!("{run} {}", due.0);
+    }
     let annotations = facts.observed.cluster.metadata.annotations.as_ref();
     let current = annotations.and_then(|a| a.get(RESTARTED_AT_ANNOTATION));
     let begun = observed.operation.status.as_ref().is_some_and(|s| s.started_at.is_some());
-    if current != Some(&uid) && begun {
+    if current != Some(&run) && begun {
         let message = format!(
             "annotation {RESTARTED_AT_ANNOTATION} of the EtcdCluster was changed before every member was restarted; it \
              is not set again. Let no other tool own that annotation, then create another EtcdOperation"
         );
         return verdict(OperationPhase::Failed, Reason::Failed, message);
     }
-    if current != Some(&uid) {
+    if current != Some(&run) {
         if !at_rest {
             let message = "waits until the cluster is ready";
             return verdict(OperationPhase::Pending, Reason::ClusterNotReady, message);
         }
         // It has begun only once this is written: what is told before says no more than that it is tried.
-        let action = Some(OperationAction::Annotate { key: RESTARTED_AT_ANNOTATION, value: uid });
+        let action = Some(OperationAction::Annotate { key: RESTARTED_AT_ANNOTATION, value: run });
         return Verdict {
             action,
             ..verdict(OperationPhase::Pending, Reason::Running, "asking for the restart")
@@ -399,9 +411,10 @@ fn tell(observed: &ObservedOperation<'_>, plan: &mut OperationPlan, verdict: Ver
 fn note_progress(status: &mut EtcdOperationStatus, verdict: &Verdict, now: Timestamp) {
     let left = match verdict.phase {
         OperationPhase::Succeeded => Some(0),
-        OperationPhase::Pending | OperationPhase::Running | OperationPhase::Failed => {
-            verdict.steps.map(|(done, total)| total.saturating_sub(done))
-        }
+        OperationPhase::Scheduled
+        | OperationPhase::Pending
+        | OperationPhase::Running
+        | OperationPhase::Failed => verdict.steps.map(|(done, total)| total.saturating_sub(done)),
     };
     let Some(left) = left else { return };
     let began = status.started_at.as_ref().map_or(now, |at| at.0);

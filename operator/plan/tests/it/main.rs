@@ -13,6 +13,7 @@ mod maintenance;
 mod operations;
 mod recovery;
 mod rendered;
+mod repeated;
 mod schedules;
 mod script;
 mod search;

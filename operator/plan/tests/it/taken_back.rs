@@ -241,7 +241,11 @@ fn what_runs_once_takes_back_what_can_be_changed_of_it() {
     changes(&Kind::new("EtcdBackup"), &whole::<EtcdBackupSpec>(backup), &fixed);
     let operation = json!({"clusterRef": {"name": "core"}, "type": "RecoverQuorum"});
     let fixed = ["clusterRef.", "type", "member", "compact.", "certificates"];
-    changes(&Kind::new("EtcdOperation"), &whole::<EtcdOperationSpec>(operation), &fixed);
+    let kind = Kind::new("EtcdOperation");
+    changes(&kind, &whole::<EtcdOperationSpec>(operation), &[&fixed[..], &["schedule", "timeZone"]].concat());
+    let nightly = json!({"clusterRef": {"name": "core"}, "type": "Restart", "schedule": "0 3 * * *"});
+    let of_others = ["survivor", "confirm", "ttlSecondsAfterFinished"];
+    changes(&kind, &whole::<EtcdOperationSpec>(nightly), &[&fixed[..], &of_others].concat());
 }
 
 /// What a user may do in etcd follows its spec (`users.rs`).

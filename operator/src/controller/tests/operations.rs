@@ -48,3 +48,16 @@ async fn a_cluster_is_not_changed_by_an_operation_and_by_itself_at_once() {
         drop(other);
     }
 }
+
+#[tokio::test]
+async fn an_operation_writes_nothing_while_it_waits_for_its_schedule() {
+    let world = World::with_cluster(true).await;
+    let spec = json!({"clusterRef": {"name": "core"}, "type": "Restart", "schedule": "0 3 29 2 *"});
+    let operation = put(&world, &world.ctx.caches.operations, OPERATION, spec).await;
+    let newest = Newest::default();
+    for _ in 0..3 {
+        pass::<Operations>(&world.ctx, &newest, Arc::clone(&operation)).await.unwrap();
+    }
+    assert_eq!(world.api.take_writes(), ["PATCH etcdoperations/once/status"]);
+    assert_eq!(world.api.get(OPERATION).unwrap()["status"]["phase"], "Scheduled");
+}
