@@ -126,6 +126,7 @@ fn shared(
         reader: Reader::new(client.clone()),
         writer: Arc::new(Writer::new(client, held.leadership(), args.identity.clone())),
         turns: Arc::default(),
+        nodes: Arc::default(),
     })
 }
 

@@ -94,6 +94,10 @@ test compares the rules with operator/src/controller/rights.rs, another one writ
 - apiGroups: [storage.k8s.io]
   resources: [storageclasses]
   verbs: [list, watch]
+# Nodes are watched (list, watch), so that leadership leaves one that is about to be drained. All else works without this right.
+- apiGroups: [""]
+  resources: [nodes]
+  verbs: [list, watch]
 # The volume of a lost member is read (get), and told to stay when its claim goes (patch).
 - apiGroups: [""]
   resources: [persistentvolumes]

@@ -13,6 +13,7 @@ use crate::adoption;
 use crate::authentication;
 use crate::canary;
 use crate::downgrade;
+use crate::drain;
 use crate::facts::{Facts, Step};
 use crate::formation::{self, Stage};
 use crate::hibernation::{self, Hibernation};
@@ -187,6 +188,8 @@ fn formed(facts: &Facts<'_>, cluster_id: ClusterId, hash: &str) -> Step {
         .or_act(|| quota::step(facts))
         .or_act(|| authentication::step(facts))
         .or_else(|| members(facts, &view, hash))
+        // It comes last: a leader that has handed over is restarted or removed before it could get leadership back.
+        .or_act(|| drain::step(facts, &view))
 }
 
 /// What changes who is a member, and what waits for that.

@@ -12,7 +12,7 @@ use crate::ids::{ClusterId, MemberId, Ordinal};
 use crate::limits;
 use crate::maintenance::Maintenance;
 use crate::observed::{
-    ClusterView, ContainerState, Member, MemberAnswer, Observed, PodPhase, PodTrouble, PodView,
+    ClusterView, ContainerState, Member, MemberAnswer, NodeState, Observed, PodPhase, PodTrouble, PodView,
     ServingMember, StatefulSetView, StorageClassView, VolumePhase, VolumeView, quorum,
 };
 use crate::validate::ValidatedCluster;
@@ -89,6 +89,11 @@ impl<'a> Facts<'a> {
         let is_ours = |set: &&StatefulSetView| set.owner_uid.as_deref() == Some(self.cluster.uid.as_str());
         let set = self.observed.stateful_set.as_ref().filter(is_ours).map(|set| set.uid.as_str());
         self.observed.pods.iter().filter(move |pod| set.is_some() && pod.owner_uid.as_deref() == set)
+    }
+
+    /// The state of the node that the pod of an ordinal runs on.
+    pub fn node(&self, ordinal: Ordinal) -> NodeState {
+        self.observed.nodes.get(&ordinal).copied().unwrap_or_default()
     }
 
     /// The claim of an ordinal.

@@ -17,6 +17,7 @@ mod canary;
 mod clock;
 mod cluster;
 mod downgrade;
+mod drain;
 mod facts;
 pub mod failures;
 mod formation;

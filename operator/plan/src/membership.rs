@@ -292,7 +292,8 @@ pub(crate) enum Keep {
     Former,
 }
 
-/// Moves leadership away from the member that has it, to the voter that is furthest; the lowest ordinal of those.
+/// Moves leadership away from the member that has it, to the voter that is furthest of those on the best nodes; the lowest
+/// ordinal of those.
 pub(crate) fn hand_over(
     facts: &Facts<'_>,
     view: &ClusterView<'_>,
@@ -307,7 +308,10 @@ pub(crate) fn hand_over(
             Keep::Any => true,
             Keep::Former => o.is_none(),
         })
-        .max_by_key(|(o, m)| (o.is_some(), facts.said_by(*o, m).map(|s| s.raft_applied_index), Reverse(*o)));
+        .max_by_key(|(o, m)| {
+            let applied = facts.said_by(*o, m).map(|s| s.raft_applied_index);
+            (o.map(|o| Reverse(facts.node(o))), applied, Reverse(*o))
+        });
     match heir {
         Some((ordinal, to)) => Step::Act(Action::MoveLeader {
             from: facts.member_ref(leader, member.id),

@@ -87,7 +87,7 @@ impl Queues {
     }
 
     /// A child changed: its cluster, its backup and its user look again.
-    fn child<K: Resource>(&self, child: &K) {
+    pub(super) fn child<K: Resource>(&self, child: &K) {
         let Some(namespace) = child.namespace() else { return };
         let label = |key: &str| Some((namespace.clone(), child.labels().get(key)?.clone()));
         if let Some(cluster) = label(CLUSTER_LABEL) {
@@ -332,7 +332,7 @@ impl Watching<'_> {
 /// The waits of the library begin anew at each event, too. The first event of a list says only that the list begins, so a list
 /// that fails each time would be asked for each second.
 #[derive(Default)]
-struct Waits(DefaultBackoff);
+pub(super) struct Waits(DefaultBackoff);
 
 impl Iterator for Waits {
     type Item = Duration;

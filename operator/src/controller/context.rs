@@ -19,6 +19,7 @@ use super::caches::Caches;
 use super::cluster::changes::Changes;
 use super::cluster::fleet::Fleet;
 use super::cluster::turns::Turns;
+use super::nodes::Nodes;
 use super::pass::PassError;
 use super::read::Reader;
 use super::write::Writer;
@@ -184,6 +185,8 @@ pub struct Shared {
     pub writer: Arc<Writer>,
     /// Looks at clusters whose members do not answer.
     pub turns: Arc<Turns>,
+    /// Which nodes are about to be drained.
+    pub nodes: Arc<Nodes>,
 }
 
 /// The newest version we know of each object whose status we write.

@@ -15,7 +15,7 @@ use crds::{EtcdBackup, EtcdBackupSchedule, EtcdCluster};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{
-    ConfigMap, Event, PersistentVolumeClaim, PersistentVolumeClaimSpec, Pod, Secret, Service,
+    ConfigMap, Event, PersistentVolumeClaim, PersistentVolumeClaimSpec, Pod, PodSpec, Secret, Service,
     VolumeResourceRequirements,
 };
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -98,7 +98,7 @@ pub fn trim<K: Kind>(object: &mut K, is_ours: impl FnOnce(&ObjectMeta) -> bool) 
         }
         map.binary_data = None;
     } else if let Some(pod) = object.downcast_mut::<Pod>() {
-        pod.spec = None;
+        pod.spec = pod.spec.take().map(|spec| PodSpec { node_name: spec.node_name, ..PodSpec::default() });
     } else if let Some(claim) = object.downcast_mut::<PersistentVolumeClaim>() {
         claim.spec = claim.spec.take().map(size_and_class);
     } else if let Some(certificate) = object.downcast_mut::<Certificate>() {
@@ -218,9 +218,9 @@ mod tests {
         }
         let container = json!({"name": "c", "args": ["x".repeat(1 << 20)]});
         let pod = kept::<Pod>(json!({
-            "metadata": metadata("set"), "spec": {"containers": [container]}, "status": {"podIP": "10.0.0.1"},
+            "metadata": metadata("set"), "spec": {"containers": [container], "nodeName": "n"}, "status": {"podIP": "10.0.0.1"},
         }));
-        assert_eq!((&pod["spec"], &pod["status"]["podIP"]), (&Value::Null, &json!("10.0.0.1")));
+        assert_eq!((&pod["spec"]["nodeName"], &pod["status"]["podIP"]), (&json!("n"), &json!("10.0.0.1")));
         let template = json!({"spec": {"containers": [container]}});
         let job = kept::<Job>(json!({"metadata": metadata("forged"), "spec": {"template": template}}));
         let claim = kept::<PersistentVolumeClaim>(json!({"metadata": metadata("forged"), "spec": {}}));

@@ -28,6 +28,7 @@ pub mod compare;
 pub mod context;
 pub mod finalizer;
 pub mod kept;
+pub mod nodes;
 pub mod object;
 pub mod operation;
 pub mod pass;
@@ -64,16 +65,20 @@ pub fn watch(
     watches: &mut JoinSet<()>,
     stop: &CancellationToken,
 ) -> FuturesUnordered<impl Future<Output = (Arc<Context>, Queues)> + use<>> {
+    let mut pods = Vec::new();
     let begin = |scope: Option<String>| {
         let (caches, queues) =
             caches::start(&shared.reader, &shared.metrics, scope.as_deref(), watches, stop);
+        pods.push((caches.pods.clone(), queues.clone()));
         let ctx = Arc::new(Context::new(caches, shared.clone()));
         async move {
             ctx.caches.ready().await;
             (ctx, queues)
         }
     };
-    scopes.into_iter().map(begin).collect()
+    let filled = scopes.into_iter().map(begin).collect();
+    watches.spawn(nodes::watch(shared.clone(), pods, stop.clone()));
+    filled
 }
 
 /// Starts the controllers of a scope as tasks; they end, after passes under way, at `stop`.

@@ -47,6 +47,7 @@ mod kept;
 mod lease;
 mod many;
 mod namespace;
+mod nodes;
 mod operations;
 mod outdated;
 mod quarantine;
@@ -109,6 +110,7 @@ impl World {
             reader,
             writer: Arc::new(writer(&api, leads)),
             turns: Arc::default(),
+            nodes: Arc::default(),
         };
         let ctx = Context::new(caches, shared.clone());
         Self { api, ctx, shared, clusters: Newest::default(), backups: Newest::default(), _watches: watches }

@@ -4,6 +4,7 @@
 //! else. The `from_*` functions turn Kubernetes objects into the few facts that matter. Read next: `members`.
 
 mod members;
+mod nodes;
 mod objects;
 mod refusal;
 
@@ -19,6 +20,7 @@ pub use members::{
     ClusterView, KeyHash, Member, MemberAnswer, MemberList, PasswordAnswer, ReadAnswer, ServingMember,
     authentication, electorate, quorum, serving_members,
 };
+pub use nodes::NodeState;
 pub use objects::{
     ClaimRef, ContainerState, JobActivity, JobOutcome, JobView, PodPhase, PodRef, PodTrouble, PodView,
     Resize, StatefulSetView, VolumePhase, VolumeView, has_finalizer, load_balancer, owner_uid,
@@ -143,6 +145,8 @@ pub struct Observed {
     pub stateful_set: Option<StatefulSetView>,
     /// Pods with the cluster's label.
     pub pods: Vec<PodView>,
+    /// The state of each pod's node. A pod without an entry is on an ordinary one.
+    pub nodes: BTreeMap<Ordinal, NodeState>,
     /// Why the pods that lack cannot be created, as the controller of StatefulSets says. If none lacks, nothing is asked.
     pub refusal: Reading<Option<Refusal>>,
     /// Volume claims with the cluster's label or a name `data-<cluster>-<n>`.

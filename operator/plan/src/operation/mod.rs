@@ -320,7 +320,8 @@ fn move_leader(
     let from = facts.member_ref(leader, serving.member_id);
     let wished = observed.operation.spec.member.clone().or_else(|| status.target.clone());
     let mut heirs: Vec<_> = view.voters().filter(|(o, m)| facts.participates(*o, m)).collect();
-    heirs.sort_by_key(|(o, _)| (Reverse(facts.serving(*o).map(|s| s.raft_applied_index)), *o));
+    heirs
+        .sort_by_key(|(o, _)| (facts.node(*o), Reverse(facts.serving(*o).map(|s| s.raft_applied_index)), *o));
     let heir = match &wished {
         Some(name) => heirs.iter().find(|(o, _)| facts.names().pod(o.0) == *name),
         None => heirs.iter().find(|(o, _)| *o != leader),
@@ -335,6 +336,11 @@ fn move_leader(
         return verdict(OperationPhase::Failed, Reason::Failed, message);
     };
     let to = facts.member_ref(*ordinal, member.id);
+    if facts.node(*ordinal) > facts.node(leader) {
+        let message =
+            format!("the node of {} is cordoned or tainted, so leadership would not stay there", to.name);
+        return verdict(OperationPhase::Failed, Reason::Failed, message);
+    }
     status.target = Some(to.name.clone());
     if *ordinal == leader {
         return verdict(OperationPhase::Succeeded, Reason::Succeeded, format!("{} leads", to.name));

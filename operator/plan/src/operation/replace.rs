@@ -7,6 +7,7 @@ use crds::progress::OperationType;
 
 use super::{ObservedOperation, OperationAction, Verdict, verdict};
 use crate::action::{Action, RemovalReason};
+use crate::drain;
 use crate::facts::{Facts, Step};
 use crate::hibernation::{self, Hibernation};
 use crate::ids::Ordinal;
@@ -73,9 +74,12 @@ fn begin(
 ) -> Verdict {
     // A learner that only tries an image makes room.
     let joins = |(ordinal, _): (Ordinal, &Member)| ordinal.0 < facts.target();
+    // The member that has handed over may be on the only node that is not drained.
+    let can_wait =
+        |action: &Action| action.is_growth() || drain::step(facts, view) == Step::Act(action.clone());
     let is_idle = facts.cluster.mode == Mode::Active
         && hibernation::state(facts) == Hibernation::Awake
-        && plan.action.as_ref().is_none_or(Action::is_growth)
+        && plan.action.as_ref().is_none_or(can_wait)
         && !view.learners().any(joins);
     if !is_idle {
         return waits("waits until the cluster changes no member itself");

@@ -6,6 +6,7 @@ mod backups;
 mod canary;
 mod certificates;
 mod contract;
+mod drains;
 mod hibernation;
 mod kstatus;
 mod leaves;

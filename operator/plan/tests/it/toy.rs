@@ -111,6 +111,7 @@ fn faults() -> Vec<String> {
         to(1, "lose-claim", 0..5),
         to(1, "partition", 0..5),
         to(1, "isolate", 0..5),
+        to(1, "cordon", 0..5),
         to(2, "operator-dies-after", 0..10),
         to(2, "conflict-after", 0..10),
         to(1, "member-remove", 0..5),
@@ -272,6 +273,7 @@ fn check_end(world: &World, plan: &Plan) {
     assert_eq!(world.creations, 1, "the cluster was created once");
     assert_eq!(status.observed_generation, world.cluster.metadata.generation);
     world.check_access();
+    world.check_leadership();
     let goes_along = world.cluster.spec.deletion_policy == DeletionPolicy::Delete;
     assert!(world.volumes.values().all(|volume| volume.owned == goes_along), "claims are as the policy says");
     assert!(

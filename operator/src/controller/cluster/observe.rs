@@ -7,13 +7,15 @@ use crds::EtcdCluster;
 use crds::cert_manager::Certificate;
 use crds::names::{ClusterNames, TEMPLATE_ANNOTATION};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::{Resource, ResourceExt};
 use operator_plan::Reading;
 use operator_plan::identity::IdentityRecord;
+use operator_plan::ids::Ordinal;
 use operator_plan::observed::{
-    IdentityView, JobView, Observed, PodView, StatefulSetView, VolumeView, load_balancer, owner_uid,
+    IdentityView, JobView, NodeState, Observed, PodView, StatefulSetView, VolumeView, load_balancer,
+    owner_uid,
 };
 
 use super::authentication;
@@ -91,6 +93,7 @@ pub async fn look(
         identity,
         stateful_set: children.stateful_set.as_deref().map(StatefulSetView::from_object),
         pods: children.pods.iter().filter_map(|pod| PodView::from_object(pod, &names)).collect(),
+        nodes: nodes(ctx, &children, &names),
         refusal,
         volumes: children.claims.iter().filter_map(|claim| VolumeView::from_object(claim, &names)).collect(),
         secrets: children.secrets.clone(),
@@ -129,6 +132,11 @@ async fn restore_job(ctx: &Context, children: &Children, names: &ClusterNames) -
     let job = children.restore_job.as_deref()?;
     let view = JobView::from_objects(job, &children.restore_pods(names));
     Some(refused::of_job(&ctx.reader, job, view).await)
+}
+
+fn nodes(ctx: &Context, children: &Children, names: &ClusterNames) -> BTreeMap<Ordinal, NodeState> {
+    let of = |pod: &Arc<Pod>| Some((Ordinal(names.ordinal_of_pod(&pod.name_any())?), ctx.nodes.of(pod)));
+    children.pods.iter().filter_map(of).collect()
 }
 
 /// Whom else to ask: members that are none of our pods, until they have left.

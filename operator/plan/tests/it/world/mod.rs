@@ -34,7 +34,7 @@ use operator_plan::identity::IdentityRecord;
 use operator_plan::ids::{ClusterId, MemberId, Ordinal};
 use operator_plan::observed::{
     ClaimRef, ContainerState, IdentityView, JobOutcome, JobView, KeyHash, Member, MemberAnswer, MemberList,
-    Observed, OperatorPeer, PodPhase, PodRef, PodTrouble, PodView, ReadAnswer, Refusal, Resize,
+    NodeState, Observed, OperatorPeer, PodPhase, PodRef, PodTrouble, PodView, ReadAnswer, Refusal, Resize,
     ServingMember, Settings, StatefulSetView, StorageClassView, TokenEndpoints, VolumePhase, VolumeView,
     electorate, quorum,
 };
@@ -189,6 +189,8 @@ pub struct World {
     pub acknowledged: BTreeMap<MemberId, u64>,
     /// Ordinals whose nodes are cut off from everything.
     pub partitioned: BTreeSet<u32>,
+    /// Nodes that are cordoned or tainted, by the ordinal whose volume is there.
+    pub nodes: BTreeMap<Ordinal, NodeState>,
     /// Ordinals that the operator reaches and the other members do not, with what their members go on telling.
     pub isolated: BTreeMap<u32, Option<ServingMember>>,
     /// Ordinals whose readiness probe fails although the member takes part.
@@ -281,6 +283,7 @@ impl World {
             log: 0,
             acknowledged: BTreeMap::new(),
             partitioned: BTreeSet::new(),
+            nodes: BTreeMap::new(),
             isolated: BTreeMap::new(),
             unready: BTreeSet::new(),
             sidecar_fails: BTreeSet::new(),

@@ -130,6 +130,14 @@ impl World {
         assert!(self.creations <= 1, "a cluster is created once");
     }
 
+    /// At rest no voter is on a better node than the leader.
+    pub fn check_leadership(&self) {
+        let node = |member: &Member| self.ordinal_of(member).and_then(|o| self.nodes.get(&Ordinal(o)));
+        let leader = self.members.iter().find(|member| Some(member.id) == self.leader).expect("a leader");
+        let best = self.voters().into_iter().map(node).min();
+        assert_eq!(Some(node(leader)), best, "leadership leaves a node that is drained");
+    }
+
     /// A process goes on with the data on its volume.
     pub(super) fn check_memory(&self, ordinal: u32) {
         let data = self.volumes[&ordinal].data.as_ref().expect("it has data");

@@ -33,6 +33,7 @@ impl World {
             identity,
             stateful_set: self.set.clone(),
             pods: self.pods.iter().map(|(o, p)| self.pod_view(*o, p)).collect(),
+            nodes: self.nodes.clone(),
             refusal: if self.unheard {
                 Reading::Unreachable { error: "events is forbidden".to_owned() }
             } else {
