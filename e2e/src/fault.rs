@@ -14,7 +14,7 @@ use crate::{
     cluster::{Cluster, Identity},
     command,
     disk::{Contents, Disk, Process},
-    operator,
+    manifests, operator,
     scenario::Scenario,
     wait::{Seen, until},
 };
@@ -170,6 +170,11 @@ pub async fn drain(cluster: &Cluster, node: &str) -> Result<()> {
 
 /// Has an `EtcdOperation` done, and waits for its end.
 pub async fn operate(cluster: &Cluster, name: &str, kind: &str) -> Result<()> {
+    operate_with(cluster, name, kind, &[]).await
+}
+
+/// Like [`operate`], with further lines of spec. Of an operation with a schedule it waits for the end of a run.
+pub async fn operate_with(cluster: &Cluster, name: &str, kind: &str, lines: &[&str]) -> Result<()> {
     let manifest = format!(
         "apiVersion: kvnode.io/v1alpha1
 kind: EtcdOperation
@@ -182,7 +187,7 @@ spec:
 ",
         cluster.name
     );
-    cluster.apply(&manifest).await?;
+    cluster.apply(&manifests::with_spec(&manifest, lines)).await?;
     until(&format!("EtcdOperation {name} ({kind}) to succeed"), DONE_LIMIT, async || {
         let phase =
             cluster.kubectl(&["get", "etcdoperation", name, "-o", "jsonpath={.status.phase}"]).await?;

@@ -1,12 +1,15 @@
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use e2e::{
+    cluster::{Cluster, HEAL_LIMIT},
     fault, operator,
     scenario::Scenario,
     trial::Trial,
     wait::{Seen, until},
 };
+use kvnode_proto::etcdserverpb::RangeRequest;
+use tonic::Code;
 
 /// Changes the spec and waits until every pod is another one.
 pub(crate) async fn rolls(trial: &mut Trial<'_>, spec: &str) -> Result<()> {
@@ -68,11 +71,57 @@ fn operations_are_carried_out_under_writes() {
     Scenario::run("operations", async |scenario| {
         let mut trial = Trial::begin(scenario, 3).await?;
         let ids = trial.cluster.identities().await?;
+        // Its first run comes within a minute, and takes its turn among the others.
+        trial.cluster.apply(EACH_MINUTE).await?;
         for kind in ["MoveLeader", "Defragment", "Restart"] {
             fault::operate(&trial.cluster, &kind.to_lowercase(), kind).await?;
             trial.heals().await?;
         }
         ensure!(trial.cluster.identities().await? == ids, "an operation replaced a member");
+        ran_by_its_schedule(&trial.cluster).await?;
+        compacts(&trial.cluster).await?;
+        fault::operate_with(&trial.cluster, "replace", "ReplaceMember", &["member: core-1"]).await?;
+        trial.heals().await?;
+        let now = trial.cluster.identities().await?;
+        for (pod, before) in &ids {
+            let after = now.get(pod).with_context(|| format!("{pod} is no member"))?;
+            let differs = [after.member != before.member, after.claim != before.claim];
+            ensure!(differs == [pod == "core-1"; 2], "{pod} was {before:?} and is {after:?}");
+        }
         trial.end().await?.kept_serving()
     });
+}
+
+const EACH_MINUTE: &str = "apiVersion: kvnode.io/v1alpha1
+kind: EtcdOperation
+metadata: {name: each-minute}
+spec: {type: Defragment, clusterRef: {name: core}, schedule: '* * * * *', timeZone: Europe/Berlin}
+";
+
+/// Waits until a run of [`EACH_MINUTE`] has succeeded and the next one has a time, and then ends the runs.
+async fn ran_by_its_schedule(cluster: &Cluster) -> Result<()> {
+    let fields = "jsonpath={.status.phase} {.status.lastScheduleTime} {.status.nextScheduleTime}";
+    until("a scheduled run to succeed", HEAL_LIMIT, async || {
+        let told = cluster.kubectl(&["get", "etcdoperation", "each-minute", "-o", fields]).await?;
+        // Times in this form are ordered as texts.
+        let has_run = matches!(told.split_whitespace().collect::<Vec<_>>()[..], ["Succeeded", last, next] if last < next);
+        Ok(if has_run { Seen::Done(()) } else { Seen::NotYet(told) })
+    })
+    .await?;
+    cluster.kubectl(&["delete", "etcdoperation", "each-minute"]).await?;
+    Ok(())
+}
+
+/// Has the oldest revision forgotten, and no other.
+async fn compacts(cluster: &Cluster) -> Result<()> {
+    let read = async |revision: i64| {
+        let mut kv = cluster.member("core-0").await?.kv();
+        let answer = kv.range(RangeRequest { key: "any".into(), revision, ..RangeRequest::default() }).await;
+        anyhow::Ok(answer.err().map(|refusal| refusal.code()))
+    };
+    ensure!(read(1).await?.is_none(), "the first revision cannot be read before the compaction");
+    fault::operate_with(cluster, "compact", "Compact", &["compact: {revision: 2}"]).await?;
+    let refusals = [read(1).await?, read(2).await?];
+    ensure!(refusals == [Some(Code::OutOfRange), None], "revisions 1 and 2 are answered with {refusals:?}");
+    Ok(())
 }

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use e2e::{
     cluster::{Cluster, HEAL_LIMIT},
     fault::PodsAway,
@@ -9,9 +9,13 @@ use e2e::{
     wait::{Seen, until},
 };
 use kvnode_proto::etcdserverpb::{PutRequest, RangeRequest};
+use tonic::Code;
 
 /// How long quorum stays lost. Whatever the operator may do wrong, it does soon.
 const LOST: Duration = Duration::from_secs(30);
+
+/// By how much the revision goes up when one member goes on alone.
+const REVISIONS_LEFT_OUT: i64 = 1_000_000_000;
 
 #[test]
 fn without_quorum_nothing_is_touched_and_its_return_heals() {
@@ -52,7 +56,9 @@ fn a_cluster_whose_quorum_is_lost_for_good_goes_on_from_one_member() {
         let cluster = Cluster::applied(scenario, "core", 3).await?;
         let mut kv = cluster.member("core-0").await?.kv();
         kv.put(PutRequest { key: "kept".into(), value: "here".into(), ..PutRequest::default() }).await?;
-        kv.range(RangeRequest { key: "kept".into(), ..RangeRequest::default() }).await?;
+        let read = kv.range(RangeRequest { key: "kept".into(), ..RangeRequest::default() }).await?;
+        let before = read.into_inner().header.context("an answer has a header")?.revision;
+        let volumes = [volume(&cluster, "core-1").await?, volume(&cluster, "core-2").await?];
         let away = PodsAway::send(&cluster, ["core-1", "core-2"].map(str::to_owned)).await;
         let recovered = async {
             cluster.wait_condition("Available", "False", HEAL_LIMIT).await?;
@@ -72,7 +78,31 @@ fn a_cluster_whose_quorum_is_lost_for_good_goes_on_from_one_member() {
         cluster.wait_ready(HEAL_LIMIT).await?;
         let mut kv = cluster.member("core-2").await?.kv();
         let found = kv.range(RangeRequest { key: "kept".into(), ..RangeRequest::default() }).await?;
-        ensure!(found.into_inner().count == 1, "what core-0 had is lost");
+        let found = found.into_inner();
+        ensure!(found.count == 1, "what core-0 had is lost");
+        let after = found.header.context("an answer has a header")?.revision;
+        ensure!(after >= before + REVISIONS_LEFT_OUT, "the revision went from {before} to {after}");
+        let old = kv.range(RangeRequest { key: "kept".into(), revision: before, ..RangeRequest::default() });
+        let refusal = old.await.err().map(|refusal| refusal.code());
+        ensure!(refusal == Some(Code::OutOfRange), "revision {before} is answered with {refusal:?}");
+        for volume in &volumes {
+            is_set_aside(&cluster, volume).await?;
+        }
         Ok(())
     });
+}
+
+/// The PersistentVolume of a member.
+async fn volume(cluster: &Cluster, pod: &str) -> Result<String> {
+    cluster.kubectl(&["get", "pvc", &format!("data-{pod}"), "-o", "jsonpath={.spec.volumeName}"]).await
+}
+
+/// Waits until a PersistentVolume is marked, stays, and serves no claim.
+async fn is_set_aside(cluster: &Cluster, volume: &str) -> Result<()> {
+    let fields = r"jsonpath={.metadata.labels.kvnode\.io/quarantined} {.spec.persistentVolumeReclaimPolicy} {.status.phase}";
+    until(&format!("volume {volume} to be set aside"), Duration::from_secs(30), async || {
+        let found = cluster.kubectl(&["get", "pv", volume, "-o", fields]).await?;
+        Ok(if found == "true Retain Released" { Seen::Done(()) } else { Seen::NotYet(found) })
+    })
+    .await
 }
