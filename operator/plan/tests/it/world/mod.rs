@@ -680,7 +680,8 @@ impl World {
             let data = self.volumes.get_mut(ordinal).and_then(|v| v.data.as_mut()).expect("it has data");
             data.last = data.last.max(pod.applied);
             data.voters.clone_from(&voters);
-            data.known.extend(&ids);
+            // A log also names those that were removed before its member joined.
+            data.known.extend(ids.iter().chain(&self.removed));
             held.insert(*id, data.last);
             let volume = self.volumes.get_mut(ordinal).expect("looked up");
             if volume.copy.is_none() {
