@@ -49,7 +49,7 @@ end_to_end() {
   local -a left_out=()
   if [ -n "${QUICK:-}" ]; then
     local promise
-    for promise in disks::each operator_killed:: certificates::clients tls::certificates alone::drains documents::the_data; do
+    for promise in disks::each operator_killed:: certificates::clients tls::certificates drains::a_cluster documents::the_data; do
       left_out+=(--skip "$promise")
     done
   fi
