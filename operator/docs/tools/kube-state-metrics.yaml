@@ -79,7 +79,7 @@ spec:
       help: 1 for the present phase.
       each:
         type: StateSet
-        stateSet: { path: [status, phase], labelName: phase, list: [Pending, Running, Succeeded, Failed] }
+        stateSet: { path: [status, phase], labelName: phase, list: [Scheduled, Pending, Running, Succeeded, Failed] }
   - groupVersionKind: { group: kvnode.io, version: v1alpha1, kind: EtcdUser }
     metricNamePrefix: kube_etcduser
     labelsFromPath:
