@@ -86,7 +86,7 @@ async fn withdraw(api: &Api<EtcdOperation>, name: &str) {
     match api.delete(name, &DeleteParams::default()).await {
         Ok(_) => say(&format!("EtcdOperation {name} deleted\n")),
         Err(error) => {
-            complain(&Failure::kubernetes(format!("delete EtcdOperation {name}"), error).to_string())
+            complain(&Failure::kubernetes(format!("delete EtcdOperation {name}"), error).to_string());
         }
     }
 }

@@ -129,7 +129,7 @@ pub fn plan_operation(observed: &ObservedOperation<'_>) -> OperationPlan {
         match clock {
             Some(clock) => schedule::between_runs(observed, clock, &mut plan),
             None => {
-                (plan.delete, plan.recheck) = (expiry(observed, &before), until_expiry(observed, &before))
+                (plan.delete, plan.recheck) = (expiry(observed, &before), until_expiry(observed, &before));
             }
         }
         return plan;
