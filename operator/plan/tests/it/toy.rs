@@ -70,7 +70,7 @@ use proptest::sample::select;
 use proptest::test_runner::{RngAlgorithm, TestError, TestRng, TestRunner};
 
 use crate::script::render;
-use crate::world::{World, plan, spec};
+use crate::world::{ENTRIES_A_TICK, World, plan, spec};
 
 /// Images a spec may name. The third cannot be pulled. One that runs and takes part in nothing has its scripts.
 const IMAGES: [&str; 3] = ["kvnode:1", "kvnode:2", "kvnode:bad"];
@@ -214,7 +214,10 @@ fn heed(world: &mut World, plan: &Plan) {
 
 /// Passes after which a cluster without faults is as its spec says. A node that is gone is given up after ten minutes, in which
 /// nothing happens.
-const PASSES: u32 = 250;
+const PASSES: u64 = 250;
+
+/// How often the whole log may have to be copied on top of that: five members join and are restarted, and a learner tries an image.
+const COPIES: u64 = 11;
 
 /// Faults end; then the cluster is what the spec says within a bounded number of passes, and rests.
 fn settle(world: &mut World) {
@@ -230,7 +233,8 @@ fn settle(world: &mut World) {
     }
     let mut quiet = 0;
     let mut last = None;
-    for _ in 0..PASSES {
+    let passes = PASSES + COPIES * (world.log / ENTRIES_A_TICK);
+    for _ in 0..passes {
         let writes = world.writes;
         let plan = step(world);
         heed(world, &plan);
@@ -251,7 +255,7 @@ fn settle(world: &mut World) {
     }
     let last = last.expect("a pass");
     panic!(
-        "not at rest after {PASSES} passes: action {:?}, waiting {:?}\nmembers {:?}\npods {:?}\nvolumes {:?}\nset {:?}",
+        "not at rest after {passes} passes: action {:?}, waiting {:?}\nmembers {:?}\npods {:?}\nvolumes {:?}\nset {:?}",
         last.action.map(|a| a.to_string()),
         last.waiting.map(|w| w.to_string()),
         world.members,

@@ -50,6 +50,9 @@ pub const UID: &str = "3f1c7a52-0000-4000-8000-000000000001";
 /// Seconds that one tick takes.
 const TICK_SECONDS: i64 = 2;
 
+/// Entries that a member which is behind makes up for in one tick.
+pub const ENTRIES_A_TICK: u64 = 5000;
+
 /// A member's process and the pod around it.
 #[derive(Clone, Debug)]
 pub struct Pod {
@@ -676,7 +679,7 @@ impl World {
         for (ordinal, id) in &alive {
             let Some(pod) = self.pods.get_mut(ordinal) else { continue };
             let gap = self.log - pod.applied.min(self.log);
-            pod.applied += gap.min(5000);
+            pod.applied += gap.min(ENTRIES_A_TICK);
             let data = self.volumes.get_mut(ordinal).and_then(|v| v.data.as_mut()).expect("it has data");
             data.last = data.last.max(pod.applied);
             data.voters.clone_from(&voters);
