@@ -26,11 +26,13 @@ async fn a_restart_has_begun_once_it_was_asked_for() {
 #[tokio::test]
 async fn a_cluster_is_not_changed_by_an_operation_and_by_itself_at_once() {
     let world = World::with_cluster(true).await;
+    // Certificates that the first pass issues have to be older, or the operation has nothing left to ask for.
+    let asked = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(1);
     world.api.put(
         OPERATION,
         json!({
             "apiVersion": "kvnode.io/v1alpha1", "kind": "EtcdOperation",
-            "metadata": {"uid": "op-uid", "creationTimestamp": jiff::Timestamp::now().to_string()},
+            "metadata": {"uid": "op-uid", "creationTimestamp": asked.to_string()},
             "spec": {"clusterRef": {"name": "core"}, "type": "RotateCertificates"},
         }),
     );
