@@ -58,8 +58,9 @@ impl World {
             Action::Hibernate { pods } => {
                 assert!(self.cluster.spec.hibernated, "nobody sleeps unasked");
                 let ordinals = self.members.iter().filter_map(|member| self.ordinal_of(member));
-                let with_volume = ordinals.filter(|ordinal| self.volumes.contains_key(ordinal));
-                assert!(with_volume.max() < Some(*pods), "every member wakes again");
+                // One whose volume is blank has nothing to wake with. It is replaced afterwards.
+                let with_data = ordinals.filter(|ordinal| self.data(*ordinal).is_some());
+                assert!(with_data.max() < Some(*pods), "every member wakes again");
             }
             Action::EndHibernation => assert!(!self.cluster.spec.hibernated, "nobody wakes unasked"),
             Action::AllowDeletion => self.check_parting(),
