@@ -58,9 +58,8 @@ impl World {
             Action::Hibernate { pods } => {
                 assert!(self.cluster.spec.hibernated, "nobody sleeps unasked");
                 let ordinals = self.members.iter().filter_map(|member| self.ordinal_of(member));
-                // One whose volume is blank has nothing to wake with. It is replaced afterwards.
                 let with_data = ordinals.filter(|ordinal| self.data(*ordinal).is_some());
-                assert!(with_data.max() < Some(*pods), "every member wakes again");
+                assert!(with_data.max() < Some(*pods), "every member that has data wakes again");
             }
             Action::EndHibernation => assert!(!self.cluster.spec.hibernated, "nobody wakes unasked"),
             Action::AllowDeletion => self.check_parting(),
