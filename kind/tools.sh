@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds command line tools and the parts of the node image from Go modules, each pinned by its own go.mod and go.sum
+# Builds command line tools and the parts of the node image from Go modules, each pinned by a go.mod and a go.sum
 # below tools/, into the cache by the hash of those and of the build flags; azurite comes from its npm package, pinned by
 # its lock file. `tools.sh NAME...` builds what is missing and links the tools a user calls into the cache's bin;
 # `tools.sh --dir NAME` prints where the binaries of NAME are or will be.
@@ -13,13 +13,15 @@ specify() {
   local minor=${KUBERNETES_VERSION#v1.}
   local version=k8s.io/component-base/version
   MODULE=$1 PACKAGES=tool TAGS='' GCFLAGS='' LDFLAGS='-s -w'
-  # These have little to do and share few packages with the others. Without inlining they are compiled in three quarters of the time.
-  case $1 in helm | promtool | versitygw | coredns | local-path) GCFLAGS=-l ;; esac
   case $1 in
-    kind | helm | etcd | etcd-3.6 | benchmark | versitygw | coredns | local-path | kube-network-policies) ;;
+    kind | etcd | etcd-3.6 | benchmark | versitygw | kube-network-policies) ;;
     containerd) TAGS='no_btrfs no_devmapper no_zfs' ;;
+    # Most of each of these four is Kubernetes' client. In one module they share a version of it, which is compiled once.
+    helm) MODULE=addons PACKAGES=helm.sh/helm/v4/cmd/helm ;;
+    coredns) MODULE=addons PACKAGES=./coredns ;;
+    local-path) MODULE=addons PACKAGES=github.com/rancher/local-path-provisioner ;;
     # Without the clients of all the clouds in which Prometheus can find targets.
-    promtool) TAGS='remove_all_sd' ;;
+    promtool) MODULE=addons PACKAGES=github.com/prometheus/prometheus/cmd/promtool TAGS=remove_all_sd ;;
     kubernetes | kubectl)
       MODULE=kubernetes
       [ "$1" = kubernetes ] || PACKAGES=k8s.io/kubernetes/cmd/kubectl
@@ -29,6 +31,8 @@ specify() {
     azurite) ;;
     *) die "tools.sh: unknown tool '$1'" ;;
   esac
+  # These have little to do and share few packages with the others. Without inlining they are compiled in three quarters of the time.
+  case $MODULE in addons | versitygw) GCFLAGS=-l ;; esac
 }
 
 directory() {
@@ -81,8 +85,12 @@ if [ "${1:-}" = --dir ]; then
   exit 0
 fi
 have go || die "Go is not installed: the tools are built from Go modules (version in kind/tools/*/go.mod)"
+mkdir -p "$CACHE/tools"
 for name in "$@"; do
   out=$(directory "$name")
+  # Another run of this script may be building the same.
+  exec 9>"$CACHE/tools/$name.lock"
+  flock --nonblock 9 || quiet "waiting for $name" flock 9
   if [ ! -d "$out" ]; then quiet "building $name" compile "$name" "$out"; fi
   link "$name" "$out"
 done

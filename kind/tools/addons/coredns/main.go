@@ -1,5 +1,5 @@
-// CoreDNS with the plugins that kubeadm's Corefile names. The others bring the clients of several clouds, which take minutes to
-// compile.
+// CoreDNS with the plugins that kubeadm's Corefile names, and the one that reads etcd. The others bring the clients of several
+// clouds, which take minutes to compile.
 package main
 
 import (
@@ -7,6 +7,7 @@ import (
 
 	_ "github.com/coredns/coredns/plugin/cache"
 	_ "github.com/coredns/coredns/plugin/errors"
+	_ "github.com/coredns/coredns/plugin/etcd"
 	_ "github.com/coredns/coredns/plugin/forward"
 	_ "github.com/coredns/coredns/plugin/health"
 	_ "github.com/coredns/coredns/plugin/kubernetes"
