@@ -22,6 +22,8 @@ scratch() {
 # An image straight from a file tree needs neither a build daemon's features nor a base image.
 import() {
   local -a changes=(--change 'ENV PATH=/usr/local/bin:/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin')
+  # A cluster on one machine is short of cores before it is short of memory, so Go collects garbage less often.
+  changes+=(--change 'ENV GOGC=300')
   if [ -n "$2" ]; then changes+=(--change "ENTRYPOINT [\"/usr/local/bin/$2\"]"); fi
   docker import "${changes[@]}" - "$1" >/dev/null
   echo "$1" >>"$work/names" # a file, because callers stand at the end of a pipe
