@@ -10,51 +10,51 @@
 //!
 //! What operators of etcd have been seen to break, and what notices it here; `check_` names a function of `promises.rs`:
 //!
-//! | invariant | asserted by |
-//! |---|---|
-//! | a cluster is created once | `check_before`, `check_after`, `inflict`, `check_end` |
-//! | no rule is about a certain member | `check_end`, after each fault at each ordinal |
-//! | at rest there are as many voters as wished for, and no learner | `check_end` |
-//! | a member that was added and cannot join is removed | `settle`, after `operator-dies-after` and `strand` |
-//! | a member is added as a learner, and no step costs quorum | `World::add_learner`, `check_after` |
-//! | the member that is removed is the one of the pod that goes | `check_before` |
-//! | pods that lack do not make the cluster smaller | `check_end`, after `scale-set` and `delete-set` |
-//! | what a removed member leaves is set aside before its place is taken | `settle`, after `bring-back` |
-//! | claims get and lose no owner but this cluster | `World::apply` |
-//! | a working member is stopped only if the others go on, also where watches lag | `check_restart` |
-//! | the volume of a member is not taken from it, and goes only as the spec says | `check_before`, `check_end` |
-//! | what is deleted is the very object that was seen | `World::perform` |
-//! | without quorum no member goes, and a pod only for another template | `check_before`, `check_restart` |
-//! | a member lacks nothing that it acknowledged, and is one process | `check_memory`, `check_alone` |
-//! | a cluster is Available only while it serves | `step` |
-//! | the status says what is waited for | `step` |
-//! | at rest nothing is written | `settle` |
-//! | a cluster comes back when all its pods have gone at once | `settle`, after `delete-set` |
-//! | the spec may change at any time | `check_end` |
-//! | volumes never shrink | `World::perform` |
-//! | authentication locks no user out, and ends as the spec says | `World::enable_authentication`, `check_access` |
-//! | an image that does not work can be taken back | `settle` |
-//! | outside of maintenance windows members that work are left alone | `check_restart`, `check_image` |
+//! | no. | invariant | asserted by |
+//! |---|---|---|
+//! | I1 | a cluster is created once | `check_before`, `check_after`, `inflict`, `check_end` |
+//! | I2 | no rule is about a certain member | `check_end`, after each fault at each ordinal |
+//! | I4 | at rest there are as many voters as wished for, and no learner | `check_end` |
+//! | I5, I6 | a member that was added and cannot join is removed | `settle`, after `operator-dies-after` and `strand` |
+//! | I7 | a member is added as a learner, and no step costs quorum | `World::add_learner`, `check_after` |
+//! | I8 | the member that is removed is the one of the pod that goes | `check_before` |
+//! | I9 | pods that lack do not make the cluster smaller | `check_end`, after `scale-set` and `delete-set` |
+//! | I10 | what a removed member leaves is set aside before its place is taken | `settle`, after `bring-back` |
+//! | I11 | claims get and lose no owner but this cluster | `World::apply` |
+//! | I15, I16 | a working member is stopped only if the others go on, also where watches lag | `check_restart` |
+//! | I21 | the volume of a member is not taken from it, and goes only as the spec says | `check_before`, `check_end` |
+//! | I22 | what is deleted is the very object that was seen | `World::perform` |
+//! | I23 | without quorum no member goes, and a pod only for another template | `check_before`, `check_restart` |
+//! | I25 | a member lacks nothing that it acknowledged, and is one process | `check_memory`, `check_alone` |
+//! | I31 | a cluster is Available only while it serves | `step` |
+//! | I31 | the status says what is waited for | `step` |
+//! | I33 | at rest nothing is written | `settle` |
+//! | I34 | a cluster comes back when all its pods have gone at once | `settle`, after `delete-set` |
+//! | I35 | the spec may change at any time | `check_end` |
+//! | I37 | volumes never shrink | `World::perform` |
+//! | I30 | authentication locks no user out, and ends as the spec says | `World::enable_authentication`, `check_access` |
+//! | I38 | an image that does not work can be taken back | `settle` |
+//! | | outside of maintenance windows members that work are left alone | `check_restart`, `check_image` |
 //!
 //! The rest is not decided here, or takes more than this world has:
 //!
-//! | invariant | tests |
-//! |---|---|
-//! | only voters are asked about the cluster | `observed/members.rs` |
-//! | members agree about who is a member, and no update changes a vote | `kvnode-mvcc`, `kvnode-sim` |
-//! | the disruption budget keeps a quorum | `resources/pdb.rs` |
-//! | maintenance takes one member at a time | `operations.rs` |
-//! | a learner on which an image is tried gets no vote with it | `canary.rs` |
-//! | certificates are replaced without a moment of distrust | `certificates.rs`, `trust.rs` |
-//! | certificates are checked before they are mounted | `certificates.rs` |
-//! | no flag for emergencies stays in the pods, and a recovery happens once | `updates.rs`, `recovery.rs` |
-//! | what a former cluster of the name left is never taken for this one's | `testdata/blocked.txt` |
-//! | every value that is accepted can be taken back | `taken_back.rs` |
-//! | members have the same data | `kvnode-storage`, `kvnode-member` |
-//! | a backup is whole, is not written over, and is refused where it does not fit | the operator's Jobs |
-//! | the answer of a store that could mean two things is a failure | the operator's `store` |
-//! | a broken cluster holds up no other | the operator's controllers |
-//! | a newer operator changes no pod unasked | `updates.rs` |
+//! | no. | invariant | tests |
+//! |---|---|---|
+//! | I3 | only voters are asked about the cluster | `observed/members.rs` |
+//! | I12, I13 | members agree about who is a member, and no update changes a vote | `kvnode-mvcc`, `kvnode-sim` |
+//! | I14 | the disruption budget keeps a quorum | `resources/pdb.rs` |
+//! | I17 | maintenance takes one member at a time | `operations.rs` |
+//! | | a learner on which an image is tried gets no vote with it | `canary.rs` |
+//! | I18, I19 | certificates are replaced without a moment of distrust | `certificates.rs`, `trust.rs` |
+//! | I20 | certificates are checked before they are mounted | `certificates.rs` |
+//! | I24 | no flag for emergencies stays in the pods, and a recovery happens once | `updates.rs`, `recovery.rs` |
+//! | I11 | what a former cluster of the name left is never taken for this one's | `testdata/blocked.txt` |
+//! | I38 | every value that is accepted can be taken back | `taken_back.rs` |
+//! | I26 | members have the same data | `kvnode-storage`, `kvnode-member` |
+//! | I27, I28, I30 | a backup is whole, is not written over, and is refused where it does not fit | the operator's Jobs |
+//! | I29 | the answer of a store that could mean two things is a failure | the operator's `store` |
+//! | I32 | a broken cluster holds up no other | the operator's controllers |
+//! | I36 | a newer operator changes no pod unasked | `updates.rs` |
 
 use std::ops::Range;
 use std::path::PathBuf;
