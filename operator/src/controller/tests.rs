@@ -777,16 +777,23 @@ async fn world_with_schedule(leads: bool) -> (World, Arc<EtcdBackupSchedule>) {
     (world, schedule)
 }
 
+/// Makes a backup, an operation and a user of the cluster.
+async fn put_work(world: &World) -> (Arc<EtcdBackup>, Arc<EtcdOperation>, Arc<crds::EtcdUser>) {
+    let caches = &world.ctx.caches;
+    let of_core = json!({"name": "core"});
+    let backup = json!({"clusterRef": of_core, "store": {"local": {"claimName": "backups"}}});
+    let backup = put(world, &caches.backups, BACKUP, backup).await;
+    let operation = json!({"clusterRef": of_core, "type": "Restart"});
+    let operation = put(world, &caches.operations, OPERATION, operation).await;
+    let user = put(world, &caches.users, users::USER, json!({"clusterRef": of_core})).await;
+    (backup, operation, user)
+}
+
 #[tokio::test]
 async fn without_the_lease_a_pass_over_any_kind_writes_nothing() {
     let (world, schedule) = world_with_schedule(false).await;
-    let (ctx, caches) = (&world.ctx, &world.ctx.caches);
-    let of_core = json!({"name": "core"});
-    let backup = json!({"clusterRef": of_core, "store": {"local": {"claimName": "backups"}}});
-    let backup = put(&world, &caches.backups, BACKUP, backup).await;
-    let operation = json!({"clusterRef": of_core, "type": "Restart"});
-    let operation = put(&world, &caches.operations, OPERATION, operation).await;
-    let user = put(&world, &caches.users, users::USER, json!({"clusterRef": of_core})).await;
+    let ctx = &world.ctx;
+    let (backup, operation, user) = put_work(&world).await;
     for refused in [
         world.pass().await,
         pass::<Backups>(ctx, &Newest::default(), backup).await,

@@ -36,12 +36,7 @@ async fn what_goes_with_its_namespace_is_left_alone_and_nothing_has_failed() {
     assert_eq!(refused, ["PATCH services/core-client"]);
     let refused = pass_twice::<Schedules>(&world, &ctx, SCHEDULE, &schedule).await;
     assert!(refused.len() == 1 && refused[0].starts_with("POST etcdbackups/"), "{refused:?}");
-    let of_core = json!({"name": "core"});
-    let backup = json!({"clusterRef": of_core, "store": {"local": {"claimName": "backups"}}});
-    let backup = put(&world, &caches.backups, BACKUP, backup).await;
-    let operation = json!({"clusterRef": of_core, "type": "Restart"});
-    let operation = put(&world, &caches.operations, OPERATION, operation).await;
-    let user = put(&world, &caches.users, users::USER, json!({"clusterRef": of_core})).await;
+    let (backup, operation, user) = put_work(&world).await;
     for written in [
         pass_twice::<Backups>(&world, &ctx, BACKUP, &backup).await,
         pass_twice::<Operations>(&world, &ctx, OPERATION, &operation).await,
