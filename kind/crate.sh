@@ -11,7 +11,7 @@ OUT=$CACHE/tools/$1-$2
 install_crate() {
   # Its own target folder and no settings of the workspace, so that neither rebuilds the other. It runs for seconds, and would
   # take minutes to optimise.
-  CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 CARGO_PROFILE_RELEASE_OPT_LEVEL=1 \
+  CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 CARGO_PROFILE_RELEASE_OPT_LEVEL=0 \
     CARGO_TARGET_DIR=$OUT.build cargo install --quiet --locked --root "$OUT.part" --version "$2" "$1"
   rm -rf "$OUT.build"
   mv -T "$OUT.part" "$OUT"

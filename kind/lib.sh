@@ -64,28 +64,40 @@ step() {
   step_ended "$what" "$began"
 }
 
-# quiet WHAT COMMAND...: as step, but the output goes to a log whose end is shown only on failure, and a line a minute
-# says that it is still at work. The command runs in the background because that keeps `set -e` alive inside functions.
-quiet() {
-  local what=$1 log began pid rc=0
-  shift
+# log_of WHAT: the file for the output of a step that does not show it.
+log_of() {
   mkdir -p "$CACHE/logs"
-  log=$CACHE/logs/$(file_name "$what").log
+  echo "$CACHE/logs/$(file_name "$1").log"
+}
+
+# await WHAT PID: waits for a step that writes to its log. A line a minute says that it is still at work. If it fails, the end of
+# the log is shown.
+await() {
+  local what=$1 pid=$2 began rc=0
   began=$(now_ms)
-  step_begins "$what"
-  ("$@") >"$log" 2>&1 </dev/null &
-  pid=$!
-  # shellcheck disable=SC2064 # the pid of now is meant
-  trap "kill $pid 2>/dev/null; exit 130" INT TERM
   while kill -0 "$pid" 2>/dev/null; do
     timeout 60 tail -s 0.1 --pid="$pid" -f /dev/null || say "$what: still at work after $(seconds $(($(now_ms) - began))) s"
   done
   wait "$pid" || rc=$?
-  trap - INT TERM
   if [ "$rc" -ne 0 ]; then
-    tail -n 40 "$log" >&2
-    die "$what failed (exit $rc); the whole log is in $log"
+    tail -n 40 "$(log_of "$what")" >&2
+    die "$what failed (exit $rc); the whole log is in $(log_of "$what")"
   fi
+}
+
+# quiet WHAT COMMAND...: as step, but the output goes to a log. The command runs in the background because that keeps `set -e`
+# alive inside functions.
+quiet() {
+  local what=$1 began pid
+  shift
+  began=$(now_ms)
+  step_begins "$what"
+  ("$@") >"$(log_of "$what")" 2>&1 </dev/null &
+  pid=$!
+  # shellcheck disable=SC2064 # the pid of now is meant
+  trap "kill $pid 2>/dev/null; exit 130" INT TERM
+  await "$what" "$pid"
+  trap - INT TERM
   step_ended "$what" "$began"
 }
 

@@ -32,7 +32,6 @@ if [ "${1:-}" = audit ]; then
   exit 0
 fi
 "$KIND_DIR/prepare.sh" base lint
-"$KIND_DIR/tools.sh" helm
 step "format" cargo fmt --all --check
 step "format of the clients in Rust" cargo fmt --manifest-path e2e/clients/rust/Cargo.toml --check
 # With failpoints, since all tests are built without.
@@ -47,4 +46,5 @@ else
   say "advisories about dependencies were not looked up: $ADVISORIES cannot be reached"
 fi
 step "shell scripts" check_scripts
+"$KIND_DIR/tools.sh" helm
 step "chart" check_chart

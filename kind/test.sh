@@ -1,18 +1,53 @@
 #!/usr/bin/env bash
-# Runs every test: lint, the tests of all crates, clients that others wrote, etcd's own tests, a comparison with etcd, then
-# the end-to-end tests on a KIND cluster of their own, which is removed afterwards (KEEP=1 keeps it). QUICK=1 leaves out those
-# that do the same to each member or node in turn, or wait for minutes; `make chaos` strikes with the same faults.
-# Never: goes on after a failure, and never counts a test that did not run as passed.
+# Runs every test: the tests of all crates, clients that others wrote, etcd's own tests, a comparison with etcd, then the
+# end-to-end tests on a KIND cluster of their own, which is removed afterwards (KEEP=1 keeps it). Those wait much of their time,
+# so lint and the long searches go on beside them. QUICK=1 leaves out the promises that do the same to each member or node in turn,
+# or wait for minutes; `make chaos` strikes with the same faults.
+# Never: goes on for longer than a step after a failure, and never counts a test that did not run as passed.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
-# The last act, whatever came before: keep what is needed to understand a failure, then remove the cluster.
+TOOLS=(etcd etcd-3.6 helm promtool versitygw azurite)
+# These compute for minutes and read no clock.
+SEARCHES=(toy::ends search:: clusters_keep_their_promises_in_every_storm)
+LONG_PROMISES=(disks::each operator_killed:: certificates::clients tls::certificates drains::a_cluster nodes:: documents::the_data)
+
+# The steps that go on beside the others, with the process that leads each.
+declare -A BESIDE=()
+cluster_begun=''
+
+# beside NICENESS WHAT COMMAND...: begins a step that gives way to the others. It gets a session of its own, because Linux may
+# share the cores equally among sessions, whatever the niceness of their processes.
+beside() {
+  say "$2: goes on beside the next steps"
+  # shellcheck disable=SC2016 # for the inner shell
+  setsid bash -c '{ echo "$1" >/proc/self/autogroup; } 2>/dev/null; exec nice -n "$@"' - "$1" "${@:3}" \
+    >"$(log_of "$2")" 2>&1 </dev/null &
+  BESIDE[$2]=$!
+}
+
+# join WHAT: waits for a step that was begun beside the others.
+join() {
+  await "$1" "${BESIDE[$1]}"
+  unset "BESIDE[$1]"
+  say "$1: done"
+}
+
+# next WHAT COMMAND...: a step, unless one that went on beside the last has failed.
+next() {
+  local what
+  for what in "${!BESIDE[@]}"; do kill -0 "${BESIDE[$what]}" 2>/dev/null || join "$what"; done
+  step "$@"
+}
+
+# The last act, whatever came before: end what goes on, keep what is needed to understand a failure, and remove the cluster.
 finish() {
-  local rc=$?
-  promises_table "$CACHE/promises.table"
-  # Nothing goes on in the background after that.
+  local rc=$? pid
+  for pid in "${BESIDE[@]}"; do kill -- "-$pid" 2>/dev/null || true; done
   wait
+  [ -n "$cluster_begun" ] || return 0
+  promises_table "$CACHE/promises.table"
   if [ "$rc" -ne 0 ]; then
     say "the logs of the cluster are in $CACHE/logs/$E2E_CLUSTER"
     rm -rf "$CACHE/logs/$E2E_CLUSTER"
@@ -31,52 +66,63 @@ namespaces_gone() {
   left=$(kubectl --context "kind-$E2E_CLUSTER" get namespaces -o name) && ! grep -q '^namespace/e2e-' <<<"$left"
 }
 
-end_to_end() {
-  trap finish EXIT
-  # It waits more than it computes, so it goes on beside what comes next.
-  SEED=1 DRIVER=$TARGET_DIR/debug/differential quiet "comparison with etcd" "$KIND_DIR/differential.sh" &
-  local comparison=$!
+build() {
+  local -a tools=("$KIND_DIR/tools.sh" "${TOOLS[@]}" kind)
+  # All packages first: two installations cannot go on at once.
+  "$KIND_DIR/prepare.sh" base lint images clients conformance stores browser
   "$KIND_DIR/engine.sh"
-  step "cluster" "$KIND_DIR/up.sh" "$E2E_CLUSTER" core01.config
+  if offline; then
+    "$KIND_DIR/prepare.sh" node
+    tools+=(kubernetes kube-network-policies containerd coredns local-path)
+  fi
+  beside 10 "building tools" "${tools[@]}" kubectl
+  # Always for the whole workspace: what is built for a single crate has other features, and would be built again.
+  next "building everything" cargo build --locked --workspace --bins --tests --examples
+  # In a folder of its own, since cargo lets one command at a time use a folder.
+  beside 19 "lint" env CARGO_TARGET_DIR="$TARGET_DIR/lint" "$KIND_DIR/lint.sh"
+  "$KIND_DIR/tools.sh" "${TOOLS[@]}"
+}
+
+without_kubernetes() {
+  # Those that run processes wait more than they compute.
+  RUST_TEST_THREADS=$((2 * $(nproc))) next "tests of all crates" cargo test --locked --workspace -- "${SEARCHES[@]/#/--skip=}"
+  beside 19 "searches" cargo test --locked --workspace --tests -- "${SEARCHES[@]}"
+  next "simulated clusters before etcd's judge" "$REPO_DIR/e2e/conformance/simulated.sh" 100
+  # Compiled without optimisation, its arithmetic and assertions are checked.
+  export SERVER=$TARGET_DIR/debug/kvnode
+  next "clients that others wrote" "$KIND_DIR/clients.sh"
+  next "etcd's own tests" "$REPO_DIR/e2e/conformance/run.sh" minimal
+}
+
+end_to_end() {
+  local -a promises=(cargo test --locked --workspace --test promises --)
+  if [ -n "${QUICK:-}" ]; then promises+=("${LONG_PROMISES[@]/#/--skip=}"); fi
+  if [ -n "${BESIDE[building tools]:-}" ]; then join "building tools"; fi
+  beside 0 "comparison with etcd" env SEED=1 DRIVER="$TARGET_DIR/debug/differential" "$KIND_DIR/differential.sh"
+  rm -f "$CACHE/promises.table"
+  cluster_begun=1
+  next "cluster" "$KIND_DIR/up.sh" "$E2E_CLUSTER" core01.config
   # The programs that the other tests used: there is no second build, and their arithmetic and assertions are checked here too.
-  BINARIES=$TARGET_DIR/debug step "images" "$KIND_DIR/images.sh" "$E2E_CLUSTER"
+  BINARIES=$TARGET_DIR/debug next "images" "$KIND_DIR/images.sh" "$E2E_CLUSTER"
   # shellcheck disable=SC1091 # written by images.sh
   . "$CACHE/images.env"
   export KVNODE_E2E_CONTEXT=kind-$E2E_CLUSTER KVNODE_E2E_TABLE=$CACHE/promises.table
-  rm -f "$KVNODE_E2E_TABLE"
   # Kubernetes is the hardest user there is: it gets kvnode for its own data, made by etcd, before everything else happens.
-  step "control plane on kvnode" "$KIND_DIR/control-plane.sh" "$E2E_CLUSTER" kvnode
-  local -a left_out=()
-  if [ -n "${QUICK:-}" ]; then
-    local promise
-    for promise in disks::each operator_killed:: certificates::clients tls::certificates drains::a_cluster documents::the_data; do
-      left_out+=(--skip "$promise")
-    done
-  fi
+  next "control plane on kvnode" "$KIND_DIR/control-plane.sh" "$E2E_CLUSTER" kvnode
   # Promises wait more than they compute: several go on at once, each in a namespace of its own.
-  step "end-to-end tests" cargo test --locked --workspace --test promises -- --test-threads=4 --skip alone:: "${left_out[@]}"
-  wait "$comparison" || die "kvnode and etcd differ, see above"
-  step "end-to-end tests that want the cluster for themselves" \
-    cargo test --locked --workspace --test promises -- --test-threads=1 alone:: "${left_out[@]}"
+  next "end-to-end tests" "${promises[@]}" --test-threads=5 --skip alone::
+  next "end-to-end tests that want the cluster for themselves" "${promises[@]}" --test-threads=1 alone::
   wait_for "nothing of the promises is left" 180 namespaces_gone
   # Public node images have an etcd of the version before, which takes a downgrade first.
-  if offline; then step "control plane back on etcd" "$KIND_DIR/control-plane.sh" "$E2E_CLUSTER" etcd; fi
+  if [ -z "${QUICK:-}" ] && offline; then next "control plane back on etcd" "$KIND_DIR/control-plane.sh" "$E2E_CLUSTER" etcd; fi
 }
 
 cd "$REPO_DIR"
-step "lint" "$KIND_DIR/lint.sh"
-"$KIND_DIR/prepare.sh" stores browser
-"$KIND_DIR/tools.sh" kind kubectl helm promtool etcd etcd-3.6 versitygw azurite
-# Always for the whole workspace: what is built for a single crate has other features, and would be built again.
-step "building everything" cargo build --locked --workspace --bins --tests
+trap finish EXIT
 # A test whose tool is missing fails here instead of passing by doing nothing.
 export KVNODE_REQUIRE_TOOLS=1
-# Those that run processes wait more than they compute.
-RUST_TEST_THREADS=$((2 * $(nproc))) step "tests of all crates" cargo test --locked --workspace
-step "simulated clusters before etcd's judge" "$REPO_DIR/e2e/conformance/simulated.sh" 100
-# Compiled without optimisation, its arithmetic and assertions are checked.
-export SERVER=$TARGET_DIR/debug/kvnode
-step "clients that others wrote" "$KIND_DIR/clients.sh"
-step "etcd's own tests" "$REPO_DIR/e2e/conformance/run.sh" minimal
+build
+without_kubernetes
 end_to_end
+for what in "${!BESIDE[@]}"; do join "$what"; done
 say "everything passed"
