@@ -21,10 +21,8 @@ use tonic::{Status, Streaming};
 
 use crate::{
     connect::Connection,
-    matrix::{Load, Request},
+    matrix::{Cell, Load, Request},
 };
-
-const VALUE: Bytes = Bytes::from_static(&[b'v'; 256]);
 
 const PAGE: i64 = 500;
 
@@ -33,6 +31,8 @@ const RARELY: Duration = Duration::from_secs(1);
 
 /// Puts of a transaction that fills a store before the load; a server takes 128 at most.
 const FILLING: usize = 100;
+/// Their bytes; a server takes one and a half times as many.
+const FILLING_BYTES: usize = 1 << 20;
 
 /// A client among those of its load.
 pub struct Seat {
@@ -40,6 +40,7 @@ pub struct Seat {
     pub number: usize,
     pub of: usize,
     pub keys: usize,
+    pub value: Bytes,
 }
 
 impl Seat {
@@ -52,6 +53,11 @@ impl Seat {
 /// Keys follow each other in no order: the factor shares no divisor with a power of ten.
 fn key(n: usize) -> Bytes {
     format!("/bench/{:010}", n * 7_368_787 % 10_000_000_000).into()
+}
+
+/// What the keys of a cell hold.
+pub fn value(cell: &Cell) -> Bytes {
+    vec![b'v'; cell.value_bytes].into()
 }
 
 /// The start and the end of a load, and how long each of its turns took.
@@ -100,7 +106,7 @@ pub async fn work(load: Load, seat: Seat, mut pace: Pace) -> Result<Vec<Duration
         Load::FanOut => streams::fan_out(&seat, &mut pace).await?,
         Load::OpenWatch => streams::open_watch(&seat, &mut pace).await?,
         Load::KeepAlive => streams::keep_alive(&seat, &mut pace).await?,
-        Load::Rest | Load::Benchmark => pace.start().await,
+        Load::CatchUp | Load::Rest | Load::Benchmark => pace.start().await,
     }
     Ok(pace.times)
 }
@@ -110,19 +116,24 @@ async fn cycle(requests: &[Request], seat: &Seat, pace: &mut Pace) -> Result<()>
     pace.start().await;
     while let Some(turn) = pace.turn() {
         let request = requests[turn % requests.len()];
-        pace.time(ask(&mut client, request, seat.key(turn))).await?;
+        pace.time(ask(&mut client, request, seat.key(turn), &seat.value)).await?;
     }
     Ok(())
 }
 
 type Clients = (KvClient<Connection>, MaintenanceClient<Connection>);
 
-async fn ask((kv, maintenance): &mut Clients, request: Request, key: Bytes) -> Result<(), Status> {
+async fn ask(
+    (kv, maintenance): &mut Clients,
+    request: Request,
+    key: Bytes,
+    value: &Bytes,
+) -> Result<(), Status> {
     match request {
-        Request::Put => drop(kv.put(put(key)).await?),
+        Request::Put => drop(kv.put(put(key, value)).await?),
         Request::Get => drop(kv.range(get(key)).await?),
         Request::GetSerializable => drop(kv.range(RangeRequest { serializable: true, ..get(key) }).await?),
-        Request::Txn => drop(kv.txn(puts([key])).await?),
+        Request::Txn => drop(kv.txn(puts([key], value)).await?),
         Request::List => drop(kv.range(list()).await?),
         Request::ListPage => drop(kv.range(RangeRequest { limit: PAGE, ..list() }).await?),
         Request::ListKeys => drop(kv.range(RangeRequest { keys_only: true, ..list() }).await?),
@@ -142,12 +153,12 @@ async fn ask((kv, maintenance): &mut Clients, request: Request, key: Bytes) -> R
     Ok(())
 }
 
-fn put(key: Bytes) -> PutRequest {
-    PutRequest { key, value: VALUE, ..PutRequest::default() }
+fn put(key: Bytes, value: &Bytes) -> PutRequest {
+    PutRequest { key, value: value.clone(), ..PutRequest::default() }
 }
 
-fn puts(keys: impl IntoIterator<Item = Bytes>) -> TxnRequest {
-    let put = |key| RequestOp { request: Some(request_op::Request::RequestPut(put(key))) };
+fn puts(keys: impl IntoIterator<Item = Bytes>, value: &Bytes) -> TxnRequest {
+    let put = |key| RequestOp { request: Some(request_op::Request::RequestPut(put(key, value))) };
     TxnRequest { success: keys.into_iter().map(put).collect(), ..TxnRequest::default() }
 }
 
@@ -166,10 +177,12 @@ async fn drain<T>(mut answers: Streaming<T>) -> Result<(), Status> {
 }
 
 /// Puts every key that a load expects.
-pub async fn fill(connection: &Connection, keys: usize) -> Result<()> {
-    let batches = (0..keys).step_by(FILLING).map(|first| {
+pub async fn fill(connection: &Connection, cell: &Cell) -> Result<()> {
+    let (value, at_once) = (value(cell), FILLING.min(FILLING_BYTES / cell.value_bytes));
+    let batches = (0..cell.keys).step_by(at_once).map(|first| {
         let mut kv = connection.kv();
-        async move { kv.txn(puts((first..keys.min(first + FILLING)).map(key))).await }
+        let batch = puts((first..cell.keys.min(first + at_once)).map(key), &value);
+        async move { kv.txn(batch).await }
     });
     stream::iter(batches).buffer_unordered(16).try_for_each(|_| async { Ok(()) }).await?;
     Ok(())

@@ -34,12 +34,18 @@ struct Arguments {
     /// Only the cells whose name contains this.
     #[arg(long, default_value = "")]
     only: String,
+    /// Not the cells whose name contains this.
+    #[arg(long)]
+    without: Option<String>,
     /// Only the cells of the headline table, each for a shorter time.
     #[arg(long)]
     quick: bool,
     /// How long a load lasts; 5 seconds, or 3 if it has to be quick.
     #[arg(long)]
     seconds: Option<f64>,
+    /// How often the servers take their turns, which are two runs of each; twice, or once if it has to be quick.
+    #[arg(long)]
+    rounds: Option<usize>,
     /// The folder of documents to write the page into.
     #[arg(long)]
     publish: Option<PathBuf>,
@@ -58,29 +64,36 @@ struct Arguments {
     scratch: PathBuf,
 }
 
+impl Arguments {
+    fn wants(&self, cell: &Cell) -> bool {
+        let name = cell.to_string();
+        let is_left_out = self.without.as_ref().is_some_and(|words| name.contains(words));
+        name.contains(&self.only) && !is_left_out && (cell.headline || !self.quick)
+    }
+}
+
 /// What drifts while a cell is measured meets both alike.
 const ORDER: [Server; 4] = [Server::Kvnode, Server::Etcd, Server::Etcd, Server::Kvnode];
 
 /// Longer than the longest load takes on a slow disk.
-const RUN_MAX: Duration = Duration::from_secs(600);
+const RUN_MAX: Duration = Duration::from_secs(1200);
 
 /// What a line of progress tells.
-const TOLD: [Measure; 3] = [Measure::Rate, Measure::P99, Measure::Cpu];
+const TOLD: [Measure; 5] = [Measure::Rate, Measure::P99, Measure::Cpu, Measure::Memory, Measure::Restart];
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<ExitCode> {
     let arguments = Arguments::parse();
-    let wanted =
-        |cell: &&Cell| cell.to_string().contains(&arguments.only) && (cell.headline || !arguments.quick);
-    let cells: Vec<&Cell> = CELLS.iter().filter(wanted).collect();
+    let cells: Vec<&Cell> = CELLS.iter().filter(|cell| arguments.wants(cell)).collect();
     ensure!(!cells.is_empty(), "no cell is called {:?}; e2e/bench/src/matrix.rs lists them", arguments.only);
     let (rounds, seconds) = if arguments.quick { (1, 3.0) } else { (2, 5.0) };
-    let seconds = arguments.seconds.unwrap_or(seconds);
+    let (rounds, seconds) = (arguments.rounds.unwrap_or(rounds), arguments.seconds.unwrap_or(seconds));
     let about = About {
         kvnode: format!("{}, commit {}", version(&arguments.kvnode, "kvnode Version: ")?, arguments.commit),
         etcd: version(&arguments.etcd, "etcd Version: ")?,
         machine: usage::machine(&arguments.scratch)?,
         seconds,
+        runs: 2 * rounds,
     };
     println!("kvnode {}, etcd {}\n{}", about.kvnode, about.etcd, about.machine);
     let lab = Lab {

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use Load::{Cycle, FanOut, Fill, Follow, Heartbeat, KeepAlive, OpenWatch, Rest};
+use Load::{CatchUp, Cycle, FanOut, Fill, Follow, Heartbeat, KeepAlive, OpenWatch, Rest};
 use Request::{
     Compact, Count, Defragment, Get, GetSerializable, List, ListKeys, ListPage, ListStream, Put, Snapshot,
     Txn,
@@ -11,6 +11,9 @@ use Request::{
 
 /// Keys that are there before a load begins, unless its cell says otherwise.
 pub const KEYS: usize = 10_000;
+
+/// The size of a value, unless its cell says otherwise.
+const VALUE_BYTES: usize = 256;
 
 pub const CELLS: &[Cell] = &[
     cell("put", Cycle(&[Put]), 1).headline(),
@@ -38,7 +41,12 @@ pub const CELLS: &[Cell] = &[
     cell("read, linearizable", Cycle(&[Get]), 100).members(3),
     cell("read, linearizable", Cycle(&[Get]), 100).tls(),
     cell("read, serializable", Cycle(&[GetSerializable]), 100),
+    cell("a read, then 3 puts", Cycle(&[Get, Put, Put, Put]), 100),
+    cell("a read, then 3 puts, of 4 KiB", Cycle(&[Get, Put, Put, Put]), 100).keys(1000).values(4 << 10),
+    cell("a read, then 3 puts, of 64 KiB", Cycle(&[Get, Put, Put, Put]), 100).keys(1000).values(64 << 10),
     cell("3 reads, then a put", Cycle(&[Get, Get, Get, Put]), 100),
+    cell("3 reads, then a put, of 4 KiB", Cycle(&[Get, Get, Get, Put]), 100).keys(1000).values(4 << 10),
+    cell("3 reads, then a put, of 64 KiB", Cycle(&[Get, Get, Get, Put]), 100).keys(1000).values(64 << 10),
     cell("list of 10 k keys", Cycle(&[List]), 4).headline(),
     cell("list of 10 k keys, the first 500", Cycle(&[ListPage]), 4),
     cell("list of 10 k keys, without values", Cycle(&[ListKeys]), 4),
@@ -49,13 +57,22 @@ pub const CELLS: &[Cell] = &[
     cell("watch opened and closed", OpenWatch, 100),
     cell("snapshot of 100 k keys", Cycle(&[Snapshot]), 1).keys(100_000),
     cell("put while 100 k keys are listed", Cycle(&[Put]), 100).keys(100_000).beside(Cycle(&[ListStream]), 1),
+    cell("put while 150 k values of 10 kB are listed", Cycle(&[Put]), 100)
+        .keys(150_000)
+        .values(10_000)
+        .beside(Cycle(&[ListStream]), 1),
     cell("put during snapshots", Cycle(&[Put]), 100).keys(100_000).beside(Cycle(&[Snapshot]), 1),
     cell("put with a compaction a second", Cycle(&[Put]), 100).keys(100_000).beside(Cycle(&[Compact]), 1),
     cell("put with a defragmentation a second", Cycle(&[Put]), 100)
         .keys(100_000)
         .beside(Cycle(&[Defragment]), 1),
-    cell("at rest, a second of a member", Rest, 0).members(3).headline(),
+    cell("a member has missed 100 k keys", CatchUp, 0).members(3).keys(100_000),
+    cell("at rest, 20 clusters", Rest, 0).members(3).clusters(20).headline(),
+    cell("1 k keys, each put once", Fill, 500).keys(1000),
+    cell("10 k keys, each put once", Fill, 500),
+    cell("100 k keys, each put once", Fill, 500).keys(100_000),
     cell("1 M keys, each put once", Fill, 500).keys(1_000_000).headline(),
+    cell("5 M keys, each put once", Fill, 500).keys(5_000_000),
 ];
 
 /// One load on one kind of cluster.
@@ -67,10 +84,13 @@ pub struct Cell {
     /// What goes on meanwhile without being timed, and how many clients do it.
     pub beside: Option<(Load, usize)>,
     pub members: usize,
+    /// Clusters of that many members that run side by side. Only the first gets requests.
+    pub clusters: usize,
     pub transport: Transport,
     pub cores: Cores,
     /// Keys that are there before, or that [`Load::Fill`] puts.
     pub keys: usize,
+    pub value_bytes: usize,
     /// Whether it belongs to the short run and to the table at the head of the page.
     pub headline: bool,
 }
@@ -90,6 +110,8 @@ pub enum Load {
     FanOut,
     OpenWatch,
     KeepAlive,
+    /// No client does anything. A follower is away while the keys are put, and comes back.
+    CatchUp,
     /// Nothing.
     Rest,
     /// Puts, by etcd's `benchmark`: shows whether our load generator tells the same.
@@ -136,9 +158,11 @@ const fn cell(what: &'static str, load: Load, clients: usize) -> Cell {
         clients,
         beside: None,
         members: 1,
+        clusters: 1,
         transport: Transport::Plain,
         cores: Cores::Apart,
         keys: KEYS,
+        value_bytes: VALUE_BYTES,
         headline: false,
     }
 }
@@ -161,6 +185,16 @@ impl Cell {
 
     const fn keys(mut self, keys: usize) -> Self {
         self.keys = keys;
+        self
+    }
+
+    const fn values(mut self, bytes: usize) -> Self {
+        self.value_bytes = bytes;
+        self
+    }
+
+    const fn clusters(mut self, clusters: usize) -> Self {
+        self.clusters = clusters;
         self
     }
 

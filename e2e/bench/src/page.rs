@@ -43,7 +43,7 @@ pub fn publish(docs: &Path, results: &Results) -> Result<()> {
     Ok(())
 }
 
-fn files(docs: &Path, results: &Results) -> Result<[(&'static str, String); 4]> {
+fn files(docs: &Path, results: &Results) -> Result<[(&'static str, String); 5]> {
     let path = docs.join(EXPLANATIONS);
     let explanations = fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?;
     Ok([
@@ -51,6 +51,7 @@ fn files(docs: &Path, results: &Results) -> Result<[(&'static str, String); 4]> 
         (RESULTS, results.write()?),
         ("performance/advantages.svg", plot::advantages(results)?),
         ("performance/clients.svg", plot::clients(results)?),
+        ("performance/growth.svg", plot::growth(results)?),
     ])
 }
 
@@ -72,13 +73,21 @@ fn render(results: &Results, explanations: &str) -> Result<String> {
         page,
         "\n![How many times better than etcd kvnode is in each cell](performance/advantages.svg)\n\n\
          ![Puts a second and CPU a put, by number of clients](performance/clients.svg)\n\n\
+         ![Memory and the time of a restart, by number of keys](performance/growth.svg)\n\n\
          ## Where etcd is better\n\n"
     )?;
     let losses = losses(results, explanations);
     page += if losses.is_empty() { "Nowhere in these cells.\n" } else { &losses };
     page += METHOD;
-    write!(page, "A load lasted {} s.\n\n## All cells\n\n", about.seconds)?;
+    let (seconds, runs) = (about.seconds, about.runs);
+    write!(page, "A load lasted {seconds} s, and each server ran {runs} times.\n\n## All cells\n\n")?;
     details(&mut page, results)?;
+    let is_measured =
+        |cell: &&Cell| EVERYTHING.iter().any(|measure| results.compare(cell, *measure).is_some());
+    let lacking: Vec<String> = CELLS.iter().filter(|cell| !is_measured(cell)).map(Cell::to_string).collect();
+    if !lacking.is_empty() {
+        writeln!(page, "\nNot measured in this run: {}.", lacking.join("; "))?;
+    }
     Ok(page)
 }
 
@@ -86,14 +95,14 @@ const METHOD: &str = "
 ## How it is measured
 
 Each cell starts fresh clusters of both servers in turn (kvnode, etcd, etcd, kvnode), fills them with 10,000 keys unless the
-cell names a number, and lets its clients send one request after the other. Values have 256 bytes, ten clients share a
-connection, and of three members all serve clients. The servers share one core and the load generator has another;
+cell names a number, and lets its clients send one request after the other. Values have 256 bytes unless the cell names a size.
+Ten clients share a connection, and of three members all serve clients. The servers share one core and the load generator has another;
 \"shared cores\" means that everything runs on both. Data is synced to disk as both servers do it by default. One cell puts
 with etcd's own `benchmark` instead, and shows whether the two load generators agree.
 
 Figures are medians, with the quartiles in brackets. CPU and memory are those of the server processes, of all members
-together, as Linux accounts for them, and bytes written are what reaches the disk. At rest, a request is a second of a member's
-life. A put that watchers hear of is over when the last of them has heard. † marks cells in which the load generator had no time
+together, as Linux accounts for them, and bytes written are what reaches the disk. At rest, the clusters are empty and a request is a
+second of a member's life. A put that watchers hear of is over when the last of them has heard. † marks cells in which the load generator had no time
 left, so that kvnode could have answered more requests. ";
 
 fn headline(page: &mut String, results: &Results) -> Result<()> {

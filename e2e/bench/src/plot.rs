@@ -1,5 +1,7 @@
 //! The pictures of the page, as SVG.
 
+use std::ops::Range;
+
 use anyhow::Result;
 use plotters::{
     coord::Shift,
@@ -83,17 +85,44 @@ pub fn advantages(results: &Results) -> Result<String> {
 
 /// Puts by number of clients.
 pub fn clients(results: &Results) -> Result<String> {
+    let axis =
+        Axis { name: "clients", powers: 0.0..3.0, of: |cell| is_plain_put(cell).then_some(cell.clients) };
+    side_by_side(results, &axis, [(Measure::Rate, "Puts a second"), (Measure::Cpu, "Server CPU a put, µs")])
+}
+
+/// What it takes to hold more and more keys.
+pub fn growth(results: &Results) -> Result<String> {
+    let axis =
+        Axis { name: "keys", powers: 3.0..6.7, of: |cell| (cell.load == Load::Fill).then_some(cell.keys) };
+    side_by_side(
+        results,
+        &axis,
+        [(Measure::Memory, "Memory, MiB"), (Measure::Restart, "Restart after a kill, s")],
+    )
+}
+
+/// What grows from left to right, in powers of ten.
+struct Axis {
+    name: &'static str,
+    powers: Range<f64>,
+    /// Where a cell lies on it, if it belongs to the picture.
+    of: fn(&Cell) -> Option<usize>,
+}
+
+fn side_by_side(results: &Results, axis: &Axis, measures: [(Measure, &str); 2]) -> Result<String> {
     draw(380, |area| {
-        let [left, right] = [0, 1].map(|side| area.split_evenly((1, 2))[side].clone());
-        curves(&left, results, Measure::Rate, "Puts a second")?;
-        curves(&right, results, Measure::Cpu, "Server CPU a put, µs")
+        for (half, (measure, title)) in area.split_evenly((1, 2)).iter().zip(measures) {
+            curves(half, results, axis, measure, title)?;
+        }
+        Ok(())
     })
 }
 
-fn curves(area: &Area<'_>, results: &Results, measure: Measure, title: &str) -> Result<()> {
+fn curves(area: &Area<'_>, results: &Results, axis: &Axis, measure: Measure, title: &str) -> Result<()> {
     let curve = |members: usize, of: fn(Comparison) -> Spread| -> Vec<(f64, Spread)> {
-        let cells = CELLS.iter().filter(|cell| is_plain_put(cell) && cell.members == members);
-        let point = |cell: &Cell| Some(((cell.clients as f64).log10(), of(results.compare(cell, measure)?)));
+        let cells = CELLS.iter().filter(|cell| cell.members == members);
+        let point =
+            |cell: &Cell| Some((((axis.of)(cell)? as f64).log10(), of(results.compare(cell, measure)?)));
         cells.filter_map(point).collect()
     };
     let curves = [
@@ -108,13 +137,15 @@ fn curves(area: &Area<'_>, results: &Results, measure: Measure, title: &str) -> 
         .margin(12)
         .x_label_area_size(40)
         .y_label_area_size(60)
-        .build_cartesian_2d(-0.1..3.1, 0.0..highest.fold(1.0, f64::max) * 1.1)?;
+        .build_cartesian_2d(
+            axis.powers.start - 0.1..axis.powers.end + 0.1,
+            0.0..highest.fold(1.0, f64::max) * 1.1,
+        )?;
     let mut mesh = chart.configure_mesh();
-    mesh.x_labels(4).max_light_lines(0).x_desc("clients").label_style(TEXT);
-    mesh.x_label_formatter(&|power| format!("{:.0}", 10_f64.powf(*power)))
-        .y_label_formatter(&|value| figure(*value).trim_end_matches(".0").to_owned());
+    mesh.x_labels(4).max_light_lines(0).x_desc(axis.name).label_style(TEXT);
+    mesh.x_label_formatter(&|power| tick(10_f64.powf(*power))).y_label_formatter(&|value| tick(*value));
     mesh.draw()?;
-    for (name, colour, points) in curves {
+    for (name, colour, points) in curves.into_iter().filter(|(_, _, points)| !points.is_empty()) {
         let line = points.iter().map(|(clients, spread)| (*clients, spread.median));
         chart
             .draw_series(LineSeries::new(line, colour.stroke_width(3)))?
@@ -125,12 +156,18 @@ fn curves(area: &Area<'_>, results: &Results, measure: Measure, title: &str) -> 
         }))?;
     }
     // The colours of one picture are those of the other.
-    if measure == Measure::Rate {
+    if matches!(measure, Measure::Rate | Measure::Memory) {
         let mut legend = chart.configure_series_labels();
         legend.position(SeriesLabelPosition::UpperLeft).background_style(WHITE).border_style(BLACK.mix(0.3));
         legend.label_font(TEXT).draw()?;
     }
     Ok(())
+}
+
+/// A number on an axis, without zeros after its point.
+fn tick(value: f64) -> String {
+    let text = figure(value);
+    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
 }
 
 fn is_plain_put(cell: &Cell) -> bool {

@@ -65,6 +65,8 @@ pub struct About {
     pub etcd: String,
     pub machine: String,
     pub seconds: f64,
+    /// Of each server in each cell.
+    pub runs: usize,
 }
 
 /// One run of a cell.

@@ -2,6 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
+    slice,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -15,7 +16,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::{
     connect::{Connection, certify},
-    load::{Pace, Seat, fill, work},
+    load::{Pace, Seat, fill, value, work},
     matrix::{Cell, Cores, Load, Transport},
     results::{Measure, Measures, quantile},
     usage::{Usage, disk_bytes, disk_written_bytes},
@@ -74,17 +75,24 @@ impl Lab {
         let tls = (cell.transport == Transport::Tls).then(|| certify(&self.scratch)).transpose()?;
         let (certificate, trust) = tls.unzip();
         let setup = Setup { members: cell.members, flags: vec![QUOTA.to_owned()], tls: certificate };
-        let mut cluster = self.start(cell, || Cluster::launch(program, &setup, &self.scratch))?;
-        cluster.wait_until_ready().await?;
-        let connections = connect(cell, &cluster, trust.as_ref()).await?;
-        if cell.load != Load::Fill {
-            fill(&connections[0], cell.keys).await?;
+        let mut clusters = Vec::new();
+        for _ in 0..cell.clusters {
+            let mut cluster = self.start(cell, || Cluster::launch(program, &setup, &self.scratch))?;
+            cluster.wait_until_ready().await?;
+            clusters.push(cluster);
+        }
+        let leader = leader(&clusters[0]).await?;
+        let connections = connect(cell, &clusters[0], leader, trust.as_ref()).await?;
+        if !matches!(cell.load, Load::Fill | Load::CatchUp | Load::Rest) {
+            fill(&connections[0], cell).await?;
         }
         let mut measures = match cell.load {
-            Load::Rest => self.rest(&cluster).await?,
-            Load::Benchmark => self.benchmark(cell, &cluster).await?,
-            _ => self.drive(cell, &cluster, &connections).await?,
+            Load::Rest => self.rest(&clusters).await?,
+            Load::CatchUp => self.catch_up(cell, &mut clusters[0], leader, &connections[0]).await?,
+            Load::Benchmark => self.benchmark(cell, &clusters[0]).await?,
+            _ => self.drive(cell, &clusters[0], &connections).await?,
         };
+        let cluster = &mut clusters[0];
         if cell.load == Load::Fill {
             let began = Instant::now();
             for member in 0..cluster.size() {
@@ -111,14 +119,32 @@ impl Lab {
         started
     }
 
-    async fn rest(&self, cluster: &Cluster) -> Result<Measures> {
+    async fn rest(&self, clusters: &[Cluster]) -> Result<Measures> {
         sleep(SETTLING).await;
-        let meter = Meter::start(cluster)?;
+        let meter = Meter::start(clusters)?;
         let lasting = self.lasting * REST;
         sleep(lasting).await;
-        let mut measures = meter.read(lasting.as_secs_f64() * cluster.size() as f64)?;
+        let members: usize = clusters.iter().map(Cluster::size).sum();
+        let mut measures = meter.read(lasting.as_secs_f64() * members as f64)?;
         measures.retain(|measure, _| !matches!(measure, Measure::Rate | Measure::Generator));
         Ok(measures)
+    }
+
+    /// How long a follower that has missed all keys takes from its start until it answers a linearizable read.
+    async fn catch_up(
+        &self,
+        cell: &Cell,
+        cluster: &mut Cluster,
+        leader: usize,
+        to_leader: &Connection,
+    ) -> Result<Measures> {
+        let follower = (leader + 1) % cluster.size();
+        cluster.stop(follower, End::Kill).await?;
+        fill(to_leader, cell).await?;
+        let began = Instant::now();
+        self.start(cell, || cluster.start(follower))?;
+        cluster.wait_until_ready().await?;
+        Ok(Measures::from([(Measure::Restart, began.elapsed().as_secs_f64())]))
     }
 
     /// Has the clients of a cell, and those beside them, get ready, begin at once, and come to an end.
@@ -130,15 +156,15 @@ impl Lab {
             Load::Fill => Pace::new(&gate, FOR_EVER, cell.keys / cell.clients),
             _ => Pace::new(&gate, self.lasting, usize::MAX),
         };
-        let mut clients = hire(cell.load, cell.clients, cell.keys, connections, &pace);
+        let mut clients = hire(cell.load, cell.clients, cell, connections, &pace);
         let endless = Pace::new(&gate, FOR_EVER, usize::MAX);
-        let mut others = hire(load_beside, beside, cell.keys, connections_beside, &endless);
+        let mut others = hire(load_beside, beside, cell, connections_beside, &endless);
         tokio::select! {
             _ = gate.wait() => {}
             Some(ended) = clients.join_next() => bail!("a client ended before the load began: {ended:?}"),
             Some(ended) = others.join_next() => bail!("a client ended before the load began: {ended:?}"),
         }
-        let meter = Meter::start(cluster)?;
+        let meter = Meter::start(slice::from_ref(cluster))?;
         gate.wait().await;
         let mut times = Vec::new();
         while let Some(ended) = clients.join_next().await {
@@ -155,7 +181,7 @@ impl Lab {
 
     /// Puts by etcd's own load generator, which tells itself how fast they were.
     async fn benchmark(&self, cell: &Cell, cluster: &Cluster) -> Result<Measures> {
-        let meter = Meter::start(cluster)?;
+        let meter = Meter::start(slice::from_ref(cluster))?;
         let output = Command::new(&self.benchmark)
             .arg(format!("--endpoints=127.0.0.1:{}", cluster.client_port(0)))
             .arg(format!("--clients={}", cell.clients))
@@ -178,30 +204,39 @@ impl Lab {
 fn hire(
     load: Load,
     clients: usize,
-    keys: usize,
+    cell: &Cell,
     connections: &[Connection],
     pace: &Pace,
 ) -> JoinSet<Result<Vec<Duration>>> {
     let seats = connections.iter().cycle().take(clients).cloned().enumerate();
-    let work = seats
-        .map(|(number, connection)| work(load, Seat { connection, number, of: clients, keys }, pace.clone()));
-    work.collect()
+    let (keys, value) = (cell.keys, value(cell));
+    let seat = |(number, connection)| Seat { connection, number, of: clients, keys, value: value.clone() };
+    seats.map(seat).map(|seat| work(load, seat, pace.clone())).collect()
+}
+
+/// The member that leads.
+async fn leader(cluster: &Cluster) -> Result<usize> {
+    for member in 0..cluster.size() {
+        let mut maintenance = Connection::open(cluster.client_port(member), None).await?.maintenance();
+        let status = maintenance.status(StatusRequest {}).await?.into_inner();
+        if status.header.is_some_and(|header| header.member_id == status.leader) {
+            return Ok(member);
+        }
+    }
+    bail!("no member leads")
 }
 
 /// Connections to all members in turn, the leader first; the last ones for what goes on beside the load.
-async fn connect(cell: &Cell, cluster: &Cluster, trust: Option<&TlsConnector>) -> Result<Vec<Connection>> {
+async fn connect(
+    cell: &Cell,
+    cluster: &Cluster,
+    leader: usize,
+    trust: Option<&TlsConnector>,
+) -> Result<Vec<Connection>> {
     let port = |member| match trust {
         None => cluster.client_port(member),
         Some(_) => cluster.client_tls_port(member),
     };
-    let mut leader = 0;
-    for member in 0..cluster.size() {
-        let mut maintenance = Connection::open(port(member), trust).await?.maintenance();
-        let status = maintenance.status(StatusRequest {}).await?.into_inner();
-        if status.header.is_some_and(|header| header.member_id == status.leader) {
-            leader = member;
-        }
-    }
     let beside = cell.beside.map_or(0, |(_, clients)| clients);
     let count = cell.clients.div_ceil(CLIENTS_OF_A_CONNECTION).max(1) + beside;
     let mut connections = Vec::new();
@@ -213,7 +248,8 @@ async fn connect(cell: &Cell, cluster: &Cluster, trust: Option<&TlsConnector>) -
 
 /// What servers and load generator take from now on.
 struct Meter<'a> {
-    cluster: &'a Cluster,
+    /// All on one disk.
+    clusters: &'a [Cluster],
     began: Instant,
     servers: Usage,
     generator: Usage,
@@ -221,28 +257,30 @@ struct Meter<'a> {
 }
 
 impl<'a> Meter<'a> {
-    fn start(cluster: &'a Cluster) -> Result<Self> {
+    fn start(clusters: &'a [Cluster]) -> Result<Self> {
         let generator = Usage::of([std::process::id()])?;
-        let disk_written_bytes = disk_written_bytes(cluster.dir())?;
-        let servers = Usage::of(cluster.processes())?;
-        Ok(Self { cluster, began: Instant::now(), servers, generator, disk_written_bytes })
+        let disk_written_bytes = disk_written_bytes(clusters[0].dir())?;
+        let servers = Usage::of(clusters.iter().flat_map(Cluster::processes))?;
+        Ok(Self { clusters, began: Instant::now(), servers, generator, disk_written_bytes })
     }
 
     fn read(self, requests: f64) -> Result<Measures> {
         let seconds = self.began.elapsed().as_secs_f64();
         ensure!(requests > 0.0, "no request was answered in {seconds:.1} s");
-        let (servers, generator) = (Usage::of(self.cluster.processes())?, Usage::of([std::process::id()])?);
+        let servers = Usage::of(self.clusters.iter().flat_map(Cluster::processes))?;
+        let generator = Usage::of([std::process::id()])?;
+        let disk: f64 = self.clusters.iter().map(|cluster| disk_bytes(cluster.dir())).sum::<Result<_>>()?;
         let cpu_micros =
             |after: Usage, before: Usage| (after.cpu_seconds - before.cpu_seconds) * 1e6 / requests;
         // Of a process Linux notes whole folios, of which a write may change one block.
-        let written_bytes = disk_written_bytes(self.cluster.dir())? - self.disk_written_bytes;
+        let written_bytes = disk_written_bytes(self.clusters[0].dir())? - self.disk_written_bytes;
         Ok(Measures::from([
             (Measure::Rate, requests / seconds),
             (Measure::Cpu, cpu_micros(servers, self.servers)),
             (Measure::Generator, cpu_micros(generator, self.generator)),
             (Measure::Written, written_bytes / requests),
             (Measure::Memory, servers.memory_bytes / MIB),
-            (Measure::Disk, disk_bytes(self.cluster.dir())? / MIB),
+            (Measure::Disk, disk / MIB),
         ]))
     }
 }

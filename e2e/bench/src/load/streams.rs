@@ -82,7 +82,7 @@ pub async fn fan_out(seat: &Seat, pace: &mut Pace) -> Result<()> {
     pace.start().await;
     while pace.turn().is_some() {
         let told = async {
-            kv.put(put(key.clone())).await?;
+            kv.put(put(key.clone(), &seat.value)).await?;
             for watch in &mut fan {
                 let mut events = 0;
                 while events < watchers {
