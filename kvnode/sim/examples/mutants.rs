@@ -1,9 +1,11 @@
 //! Plants the bugs of `mutants/*.txt` one by one in a copy of the newest commit, runs up to a thousand seeds on each, and tells
-//! which seed notices it, if any. With arguments it plants only the bugs whose names have all of these words.
+//! which seed notices it, if any. With arguments it plants only the bugs whose names have all of these words. Each verdict goes
+//! into `kvnode/docs/mutants.md` at once; the lines of the other bugs stay as they are.
 
 use std::{
     error::Error,
     fs,
+    os::unix::process::ExitStatusExt,
     path::{Path, PathBuf},
     process::{Command, ExitCode, Stdio},
     time::Instant,
@@ -11,11 +13,23 @@ use std::{
 
 use kvnode_sim::{ENOUGH_SEEDS, Mutant};
 
-/// If the seeds take longer, the bug keeps a run from ending. That counts as noticed.
-const LIMIT_SECONDS: u32 = 600;
+/// If the seeds compute for longer, the bug keeps a run from ending. That counts as noticed. The time of the clock would count a
+/// busy machine as well.
+const LIMIT_CPU_SECONDS: u32 = 400;
 
-/// The exit code of `timeout` then.
-const TOOK_TOO_LONG: i32 = 124;
+/// The signal that ends the run then, `SIGXCPU`.
+const TOOK_TOO_LONG: i32 = 24;
+
+const PAGE: &str = "kvnode/docs/mutants.md";
+
+const HEAD: &str = "# Bugs that the simulation notices
+
+`make mutants` plants [these bugs](../sim/mutants) one by one, runs up to a thousand seeds on each, and writes this page. A number
+in brackets is the issue in which etcd had that bug. Seeds run side by side, so an earlier one may notice the bug as well.
+
+| bug | noticed by |
+|---|---|
+";
 
 /// A copy of the repository to plant bugs in, and where it is built, which stays for the next time.
 struct Garden {
@@ -27,7 +41,8 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize()?;
     let wanted: Vec<String> = std::env::args().skip(1).collect();
     let is_wanted = |mutant: &Mutant| wanted.iter().all(|word| mutant.name.contains(word));
-    let mutants: Vec<Mutant> = Mutant::all(&root)?.into_iter().filter(is_wanted).collect();
+    let all = Mutant::all(&root)?;
+    let mutants: Vec<&Mutant> = all.iter().filter(|mutant| is_wanted(mutant)).collect();
     let garden = Garden { copy: root.join("target/mutants/copy"), build: root.join("target/mutants/build") };
     let git = || {
         let mut git = Command::new("git");
@@ -49,15 +64,34 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     println!("{:>5} {:>5}  {:<80} NOTICED BY", "BUILD", "RUN", "BUG");
     let mut survivors = 0;
     for mutant in &mutants {
-        survivors += u32::from(!garden.notices(mutant)?);
+        let verdict = garden.plant(mutant)?;
+        survivors += u32::from(verdict.is_err());
+        record(&root.join(PAGE), &all, mutant, &verdict.unwrap_or_else(|why| format!("**{why}**")))?;
     }
     git().args(["remove", "--force"]).arg(&garden.copy).status()?;
     println!("{} bugs were planted, {survivors} of them were not noticed", mutants.len());
     Ok(if survivors == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+/// Writes the page anew, with this verdict on one bug.
+fn record(path: &Path, all: &[Mutant], planted: &Mutant, verdict: &str) -> Result<(), Box<dyn Error>> {
+    let before = fs::read_to_string(path).unwrap_or_default();
+    let line = |mutant: &Mutant| {
+        let head = format!("| {} | ", mutant.name);
+        match before.lines().find(|line| line.starts_with(&head)) {
+            _ if mutant == planted => format!("{head}{} |\n", verdict.replace(['|', '`', '<', '['], " ")),
+            Some(line) => format!("{line}\n"),
+            None => format!("{head}*not run yet* |\n"),
+        }
+    };
+    Ok(fs::write(path, HEAD.to_owned() + &all.iter().map(line).collect::<String>())?)
+}
+
+/// What notices a bug, or why nothing does.
+type Verdict = Result<String, &'static str>;
+
 impl Garden {
-    fn notices(&self, mutant: &Mutant) -> Result<bool, Box<dyn Error>> {
+    fn plant(&self, mutant: &Mutant) -> Result<Verdict, Box<dyn Error>> {
         let path = self.copy.join(&mutant.file);
         let before = fs::read_to_string(&path)?;
         let planted =
@@ -68,14 +102,10 @@ impl Garden {
         fs::write(&path, before)?;
         let (built, began) = (began.elapsed().as_secs(), Instant::now());
         // A bug that does not compile says nothing about the seeds.
-        let noticed = if is_built { self.run()? } else { None };
-        let verdict = match &noticed {
-            None if !is_built => "DOES NOT COMPILE",
-            None => "SURVIVED",
-            Some(what) => what.as_str(),
-        };
-        println!("{built:>4}s {:>4}s  {:<80} {verdict}", began.elapsed().as_secs(), mutant.name);
-        Ok(noticed.is_some())
+        let verdict = if is_built { self.run()?.ok_or("SURVIVED") } else { Err("DOES NOT COMPILE") };
+        let told = verdict.as_deref().unwrap_or_else(|why| why);
+        println!("{built:>4}s {:>4}s  {:<80} {told}", began.elapsed().as_secs(), mutant.name);
+        Ok(verdict)
     }
 
     /// Without data for a debugger, which takes long to link.
@@ -88,15 +118,18 @@ impl Garden {
 
     /// What the first seed says that notices the bug; `None` if no seed does.
     fn run(&self) -> Result<Option<String>, Box<dyn Error>> {
-        let mut storm = Command::new("timeout");
-        storm.arg(LIMIT_SECONDS.to_string()).arg(self.build.join("debug/examples/storm"));
+        let mut storm = Command::new("prlimit");
+        storm
+            .arg(format!("--cpu={LIMIT_CPU_SECONDS}:"))
+            .arg("--core=0")
+            .arg(self.build.join("debug/examples/storm"));
         let output = storm.arg("0").arg(ENOUGH_SEEDS.to_string()).output()?;
         let told = String::from_utf8_lossy(&output.stderr);
         let seed = told.lines().rfind(|line| line.starts_with("seed "));
         let what = seed.or(told.lines().next_back()).unwrap_or("a run that ended without a word");
-        Ok(match output.status.code() {
-            Some(0) => None,
-            Some(TOOK_TOO_LONG) => Some(format!("not done after {LIMIT_SECONDS} s")),
+        Ok(match output.status.signal() {
+            _ if output.status.success() => None,
+            Some(TOOK_TOO_LONG) => Some(format!("not done after {LIMIT_CPU_SECONDS} s of computing")),
             _ => Some(what.chars().take(160).collect()),
         })
     }

@@ -29,5 +29,9 @@ fn run(first: u64, end: u64, folder: Option<&Path>) -> Result<(), Violation> {
         written.map_err(|error| Violation(format!("seed {seed} is not written: {error}")))
     };
     let total = storm(first..end, judge, report)?;
+    println!(
+        "seeds {first} to {end}: {} simulated seconds, {} acknowledged writes",
+        total.seconds, total.writes
+    );
     if judge == Judge::Own && end - first >= ENOUGH_SEEDS { coverage(&total) } else { Ok(()) }
 }
