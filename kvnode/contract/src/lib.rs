@@ -12,6 +12,8 @@
 //!
 //! This crate never reads a clock, a file or a socket, and it never knows Kubernetes.
 
+#![warn(clippy::missing_errors_doc)]
+
 pub mod admission;
 mod certificates;
 mod exit;

@@ -10,6 +10,8 @@
 //! Where to read next: [`command`] for what an entry may ask for, [`store`] for what it does, [`kv`] for the key space,
 //! [`log`] and [`index`] for how it lies in memory, [`watch`] for the rules of watching.
 
+#![warn(clippy::missing_errors_doc)]
+
 mod alarm;
 pub mod auth;
 mod buckets;

@@ -7,6 +7,8 @@
 //!
 //! The feature `grpc` adds clients and servers of the services; without it there is no network stack below.
 
+#![warn(clippy::missing_errors_doc)]
+
 mod txn;
 mod version;
 
@@ -17,6 +19,7 @@ macro_rules! package {
     ($name:ident, $doc:literal $(, $by_hand:path)?) => {
         #[doc = $doc]
         #[allow(clippy::all, missing_docs, unused_qualifications, reason = "generated code")]
+        #[allow(clippy::missing_errors_doc, reason = "generated code")]
         pub mod $name {
             $(pub use $by_hand;)?
             include!(concat!(env!("OUT_DIR"), "/", stringify!($name), ".rs"));

@@ -19,6 +19,8 @@
 //!
 //! Read [`member`] next, then `tests/testdata/*.txt`, which show whole clusters step by step.
 
+#![warn(clippy::missing_errors_doc)]
+
 pub mod conf_change;
 mod convert;
 mod error;

@@ -16,6 +16,8 @@
 //!
 //! What the simulation leaves out: gRPC, TLS, the peers' HTTP, real threads; those are tested on real processes.
 
+#![warn(clippy::missing_errors_doc)]
+
 mod administrator;
 mod checkpoints;
 mod clients;

@@ -106,6 +106,9 @@ pub struct Checkpoint {
 
 /// Writes the state as the newest checkpoint and makes it durable. Returns its length in bytes. After a crash either
 /// the old or the new one is there.
+///
+/// # Errors
+/// The directory cannot be made, or as [`write_to`].
 pub fn write(vfs: &dyn Vfs, data_dir: &DataDir, source: &dyn BucketSource) -> Result<u64, CheckpointError> {
     let path = data_dir.checkpoint();
     let snap = data_dir.snap();
@@ -114,6 +117,9 @@ pub fn write(vfs: &dyn Vfs, data_dir: &DataDir, source: &dyn BucketSource) -> Re
 }
 
 /// Writes the state as a checkpoint named `path`, whose directory exists.
+///
+/// # Errors
+/// The disk refused, or `source` cannot be put into a bolt file ([`BoltError::BadSource`]).
 pub fn write_to(vfs: &dyn Vfs, path: &Path, source: &dyn BucketSource) -> Result<u64, CheckpointError> {
     let temporary = vfs::temporary_name(path);
     let length = write_temporary(vfs, &temporary, source).inspect_err(|_| {
@@ -144,6 +150,9 @@ fn write_temporary(
 }
 
 /// Makes a received snapshot the newest checkpoint, durably. It was checked when it was received.
+///
+/// # Errors
+/// The file `received` is not there, or the disk refused.
 pub fn install(vfs: &dyn Vfs, data_dir: &DataDir, received: &Path) -> Result<(), CheckpointError> {
     let path = data_dir.checkpoint();
     vfs.rename(received, &path).map_err(CheckpointError::io("rename into place", &path))?;
@@ -151,6 +160,10 @@ pub fn install(vfs: &dyn Vfs, data_dir: &DataDir, received: &Path) -> Result<(),
 }
 
 /// Opens the newest checkpoint; `None` if there is none. Checks its hash if it has one, and its version.
+///
+/// # Errors
+/// The file is damaged, its storage version is newer than [`STORAGE_VERSION`], or the disk refused.
+/// [`CheckpointError::is_damage`] tells the first from the others.
 pub fn open(vfs: &dyn Vfs, data_dir: &DataDir) -> Result<Option<Checkpoint>, CheckpointError> {
     let path = data_dir.checkpoint();
     if !vfs.exists(&path).map_err(CheckpointError::io("look for", &path))? {
@@ -164,7 +177,11 @@ pub fn open(vfs: &dyn Vfs, data_dir: &DataDir) -> Result<Option<Checkpoint>, Che
     facts(reader).map(Some)
 }
 
-/// Reads what a checkpoint, or a snapshot, says of itself. One of a version that is not understood is refused.
+/// Reads what a checkpoint, or a snapshot, says of itself.
+///
+/// # Errors
+/// [`CheckpointError::Newer`] for a version that is not understood. Otherwise the bucket `meta` is damaged or malformed, or
+/// the disk refused.
 pub fn facts(reader: Reader) -> Result<Checkpoint, CheckpointError> {
     let path = reader.path().to_owned();
     let malformed = |field| CheckpointError::Malformed { path: path.clone(), field };
@@ -191,6 +208,9 @@ pub fn facts(reader: Reader) -> Result<Checkpoint, CheckpointError> {
 }
 
 /// Removes what interrupted writes and receptions left in `member/snap`.
+///
+/// # Errors
+/// The disk refused.
 pub fn remove_leftovers(vfs: &dyn Vfs, data_dir: &DataDir) -> Result<(), CheckpointError> {
     let snap = data_dir.snap();
     if !vfs.exists(&snap).map_err(CheckpointError::io("look for", &snap))? {
@@ -206,6 +226,9 @@ pub fn remove_leftovers(vfs: &dyn Vfs, data_dir: &DataDir) -> Result<(), Checkpo
 }
 
 /// Removes snapshots that were received and never installed, up to that of `index`, which the newest checkpoint overtook.
+///
+/// # Errors
+/// There is no `member/snap`, or the disk refused.
 pub fn remove_overtaken(vfs: &dyn Vfs, data_dir: &DataDir, index: u64) -> Result<(), CheckpointError> {
     let snap = data_dir.snap();
     for name in vfs.list(&snap).map_err(CheckpointError::io("list", &snap))? {

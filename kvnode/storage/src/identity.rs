@@ -104,6 +104,9 @@ struct VersionOnly {
 
 impl Identity {
     /// Reads the identity of a data directory; `None` if it has none yet.
+    ///
+    /// # Errors
+    /// The file is too long, malformed or of a newer version, or the disk refused.
     pub fn load(vfs: &dyn Vfs, data_dir: &DataDir) -> Result<Option<Self>, IdentityError> {
         let path = data_dir.identity();
         let io = |action| {
@@ -130,6 +133,9 @@ impl Identity {
     }
 
     /// Writes it durably, creating `member` if needed.
+    ///
+    /// # Errors
+    /// The disk refused.
     pub fn store(&self, vfs: &dyn Vfs, data_dir: &DataDir) -> Result<(), IdentityError> {
         self.store_at(vfs, &data_dir.identity())
     }

@@ -7,6 +7,8 @@
 //! member gives them a thread. Start reading at [`wal`] (the write path), then [`bolt`] (the file format), then
 //! [`checkpoint`] and [`snapshot_file`] (what is done with it).
 
+#![warn(clippy::missing_errors_doc)]
+
 pub mod bolt;
 pub mod checkpoint;
 pub mod identity;

@@ -144,6 +144,9 @@ const TERM: u64 = 1;
 
 /// Whether the data directory is what an earlier run of this very plan made. Its end was perhaps not heard of, so it is
 /// made durable here, too.
+///
+/// # Errors
+/// As [`Identity::load`], or the disk refused the sync.
 pub fn is_done(vfs: &dyn Vfs, plan: &RestorePlan) -> Result<bool, RestoreError> {
     let done = Identity::load(vfs, &plan.data_dir)?.as_ref() == Some(&plan.identity);
     if done {
@@ -155,6 +158,10 @@ pub fn is_done(vfs: &dyn Vfs, plan: &RestorePlan) -> Result<bool, RestoreError> 
 }
 
 /// Makes the data directory. Returns the length of its checkpoint in bytes.
+///
+/// # Errors
+/// [`RestoreError::Occupied`] if the data directory has a `member` already. Otherwise the snapshot is damaged, lacks a
+/// trailer that the plan requires or is of a newer version, or the disk refused.
 pub fn restore(vfs: &Arc<dyn Vfs>, plan: &RestorePlan) -> Result<u64, RestoreError> {
     let io = |action, path: &Path| {
         let path = path.to_owned();

@@ -137,6 +137,9 @@ impl Write for Hashing<'_> {
 }
 
 /// Checks the trailer of a file. Returns the length of the image in front of it, in bytes.
+///
+/// # Errors
+/// The hash is wrong, a trailer is required and missing, or the disk refused.
 pub fn verify(vfs: &dyn Vfs, path: &Path, trailer: Trailer) -> Result<u64, SnapshotError> {
     let file = vfs.open(path, OpenMode::Read).map_err(SnapshotError::io("open", path))?;
     verify_open(&*file, path, trailer)
@@ -198,6 +201,9 @@ impl Drop for Receiver {
 
 impl Receiver {
     /// Begins to receive what will become `path`.
+    ///
+    /// # Errors
+    /// The disk refused.
     pub fn create(vfs: Arc<dyn Vfs>, path: &Path) -> Result<Self, SnapshotError> {
         let number = RECEPTIONS.fetch_add(1, Ordering::Relaxed);
         let temporary = vfs::temporary_name(&path.with_added_extension(number.to_string()));
@@ -211,6 +217,9 @@ impl Receiver {
     }
 
     /// Appends what arrived.
+    ///
+    /// # Errors
+    /// The disk refused.
     pub fn write(&mut self, chunk: &[u8]) -> Result<(), SnapshotError> {
         self.out.write_all(chunk).map_err(SnapshotError::io("write", &self.temporary))
     }
@@ -224,7 +233,7 @@ impl Receiver {
     /// durable and gives it its name. Returns it opened.
     ///
     /// # Errors
-    /// The file is removed if it is not what it should be.
+    /// A check failed, and the file is removed; or the disk refused.
     pub fn finish(mut self, announced_bytes: Option<u64>, trailer: Trailer) -> Result<Reader, SnapshotError> {
         self.check(announced_bytes, trailer)?;
         self.seal()?;
@@ -268,6 +277,9 @@ impl Receiver {
 }
 
 /// Follows the whole tree: every page whole, used once, in order.
+///
+/// # Errors
+/// A page is damaged, used twice or lost, or the disk refused.
 pub fn check_pages(reader: &Reader) -> Result<(), BoltError> {
     let mut pages = reader.top_pages();
     for bucket in reader.buckets() {

@@ -37,6 +37,9 @@ pub struct Status {
 
 /// Reads a whole snapshot or checkpoint, checking every page, and counts. Does not look at the SHA-256 trailer; that
 /// is for [`crate::snapshot_file::verify`].
+///
+/// # Errors
+/// The file is not a bolt file, a page is damaged, a revision is malformed, or the disk refused.
 pub fn status(vfs: &dyn Vfs, path: &Path) -> Result<Status, BoltError> {
     let reader = Reader::open(vfs, path)?;
     let mut status = Status { total_bytes: reader.image_bytes(), ..Status::default() };

@@ -57,6 +57,9 @@ impl TrailerCheck {
     }
 
     /// Decides; etcd tells a trailer from its absence by the length modulo 512, and so does this.
+    ///
+    /// # Errors
+    /// The bytes have a length that no complete snapshot has, or the trailer is not the hash of those before it.
     pub fn finish(self) -> Result<Checked, TrailerError> {
         let total_bytes = self.total_bytes;
         if self.tail.len() < TRAILER_BYTES {

@@ -39,6 +39,9 @@ enum Root {
 
 impl Reader {
     /// Opens `path` and reads its list of buckets. A SHA-256 trailer behind the last page is ignored.
+    ///
+    /// # Errors
+    /// The file is not a bolt file, is cut short or has a damaged list of buckets, or the disk refused.
     pub fn open(vfs: &dyn Vfs, path: &Path) -> Result<Self, BoltError> {
         let file = vfs.open(path, OpenMode::Read).map_err(BoltError::io("open", path))?;
         let length = file.length().map_err(BoltError::io("measure", path))?;
@@ -104,6 +107,9 @@ impl Reader {
     }
 
     /// One value, found by reading the bucket up to it: for small buckets.
+    ///
+    /// # Errors
+    /// A page on the way is damaged, or the disk refused.
     pub fn get(&self, bucket: &str, key: &[u8]) -> Result<Option<Bytes>, BoltError> {
         for item in self.items(bucket) {
             let (found, value) = item?;
@@ -116,6 +122,9 @@ impl Reader {
 
     /// Checks that every page is either in `used` or on the free list, as bbolt's own check does. Files without a
     /// free list keep no record of it and pass.
+    ///
+    /// # Errors
+    /// The free list is damaged, a page is both used and free or neither of the two, or the disk refused.
     pub fn check_all_pages_accounted(&self, mut used: PageSet) -> Result<(), BoltError> {
         if self.meta.freelist_page == NO_FREELIST {
             return Ok(());

@@ -30,29 +30,52 @@ pub enum OpenMode {
 /// An open file. Offsets and lengths are in bytes.
 pub trait File: Debug + Send + Sync {
     /// Reads at most `buf.len()` bytes at `offset`; 0 means end of file.
+    ///
+    /// # Errors
+    /// The disk refused.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize>;
 
     /// Writes all of `data` at `offset`, growing the file as needed. Not durable until synced.
+    ///
+    /// # Errors
+    /// The disk refused. A part of `data` may have been written.
     fn write_all_at(&self, data: &[u8], offset: u64) -> io::Result<()>;
 
     /// Makes the data and the length durable (`fdatasync`).
+    ///
+    /// # Errors
+    /// The disk refused. It is then unknown which of the writes since the last sync are durable.
     fn sync_data(&self) -> io::Result<()>;
 
     /// Cuts or extends (with zeros) the file.
+    ///
+    /// # Errors
+    /// The disk refused.
     fn set_len(&self, length: u64) -> io::Result<()>;
 
     /// Reserves disk space up to `length`, so that later writes within it need no new space. The file is at least
     /// this long afterwards and new bytes read as zero.
+    ///
+    /// # Errors
+    /// The disk has no room ([`is_full`]), or refused for another reason.
     fn allocate(&self, length: u64) -> io::Result<()>;
 
     /// Current length.
+    ///
+    /// # Errors
+    /// The disk refused.
     fn length(&self) -> io::Result<u64>;
 
-    /// Takes an exclusive lock that other processes (etcd included) respect, until the file is closed. Fails with
-    /// [`io::ErrorKind::WouldBlock`] when another holds it.
+    /// Takes an exclusive lock that other processes (etcd included) respect, until the file is closed.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::WouldBlock`] when another holds the lock, or the disk refused.
     fn lock_exclusive(&self) -> io::Result<()>;
 
-    /// Fills `buf` from `offset`, or fails with [`io::ErrorKind::UnexpectedEof`].
+    /// Fills `buf` from `offset`.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::UnexpectedEof`] if the file ends before `buf` is full, or the disk refused.
     fn read_exact_at(&self, mut buf: &mut [u8], mut offset: u64) -> io::Result<()> {
         while !buf.is_empty() {
             match self.read_at(buf, offset)? {
@@ -70,27 +93,51 @@ pub trait File: Debug + Send + Sync {
 /// A disk.
 pub trait Vfs: Debug + Send + Sync {
     /// Opens or creates a file.
+    ///
+    /// # Errors
+    /// The file is missing although `mode` needs it, it is there although `mode` forbids it, or the disk refused.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>>;
 
     /// Creates a directory and its parents; succeeds if it exists. New directories are private to their owner.
+    ///
+    /// # Errors
+    /// The disk refused.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
 
     /// Renames a file or directory within one parent directory, replacing a file of the new name.
+    ///
+    /// # Errors
+    /// There is no `from`, or the disk refused.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
     /// Removes a file.
+    ///
+    /// # Errors
+    /// There is no such file, or the disk refused.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
 
     /// Removes a directory and all in it; succeeds if it does not exist.
+    ///
+    /// # Errors
+    /// The disk refused.
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
 
     /// The names in a directory, sorted.
+    ///
+    /// # Errors
+    /// There is no such directory, or the disk refused.
     fn list(&self, path: &Path) -> io::Result<Vec<String>>;
 
     /// Whether a file or directory of this name exists.
+    ///
+    /// # Errors
+    /// The disk refused.
     fn exists(&self, path: &Path) -> io::Result<bool>;
 
     /// Makes the names in a directory durable.
+    ///
+    /// # Errors
+    /// There is no such directory, or the disk refused.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
 }
 
@@ -100,12 +147,18 @@ pub fn is_full(error: &io::Error) -> bool {
 }
 
 /// Reads a whole file.
+///
+/// # Errors
+/// There is no such file, or as [`read_all`].
 pub fn read_file(vfs: &dyn Vfs, path: &Path) -> io::Result<Vec<u8>> {
     let file = vfs.open(path, OpenMode::Read)?;
     read_all(&*file)
 }
 
 /// Reads all of an open file from its beginning.
+///
+/// # Errors
+/// The file is too long for this platform or became shorter meanwhile, or the disk refused.
 pub fn read_all(file: &dyn File) -> io::Result<Vec<u8>> {
     let length = usize::try_from(file.length()?).map_err(|_| io::Error::from(io::ErrorKind::FileTooLarge))?;
     let mut data = vec![0; length];
@@ -115,6 +168,9 @@ pub fn read_all(file: &dyn File) -> io::Result<Vec<u8>> {
 
 /// Replaces the file at `path` so that after a crash either the old or the new content is there, never a mixture:
 /// writes `<path>.tmp`, syncs it, renames it, syncs the directory.
+///
+/// # Errors
+/// The disk refused. The file then has either the old or the new content.
 pub fn replace_file(vfs: &dyn Vfs, path: &Path, content: &[u8]) -> io::Result<()> {
     let temporary = temporary_name(path);
     let file = vfs.open(&temporary, OpenMode::CreateOrTruncate)?;
@@ -133,6 +189,9 @@ pub fn temporary_name(path: &Path) -> std::path::PathBuf {
 }
 
 /// Makes the name of `path` durable.
+///
+/// # Errors
+/// As [`Vfs::sync_dir`].
 pub fn sync_parent(vfs: &dyn Vfs, path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => vfs.sync_dir(parent),
@@ -141,6 +200,9 @@ pub fn sync_parent(vfs: &dyn Vfs, path: &Path) -> io::Result<()> {
 }
 
 /// Creates `path` and its parents and makes their names durable up to the first that already existed.
+///
+/// # Errors
+/// The disk refused.
 pub fn create_dir_durably(vfs: &dyn Vfs, path: &Path) -> io::Result<()> {
     let mut missing = Vec::new();
     let mut here = Some(path);

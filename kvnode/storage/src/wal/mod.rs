@@ -95,6 +95,9 @@ enum Health {
 
 impl Wal {
     /// Whether `dir` holds a log.
+    ///
+    /// # Errors
+    /// The disk refused.
     pub fn exists(vfs: &dyn Vfs, dir: &Path) -> Result<bool, WalError> {
         let there = vfs.exists(dir).map_err(WalError::io("look for", dir))?;
         Ok(there && !segment::list(vfs, dir).map_err(WalError::io("list", dir))?.is_empty())
@@ -175,6 +178,9 @@ impl Wal {
     }
 
     /// The snapshot marks in the log up to its commit index, by ascending index. Does not need the log to be closed.
+    ///
+    /// # Errors
+    /// There is no log, a segment is damaged, or the disk refused.
     pub fn snapshot_marks(vfs: &dyn Vfs, dir: &Path) -> Result<Vec<walpb::Snapshot>, WalError> {
         let names = list_segments(vfs, dir)?;
         replay::snapshot_marks(vfs, dir, segment::contiguous_suffix(&names))
@@ -197,7 +203,8 @@ impl Wal {
     /// (one more per 4 MiB). Closes the segment if it is full.
     ///
     /// # Errors
-    /// After an error the log takes nothing more: what the disk holds is then unknown.
+    /// The disk refused, now or earlier ([`WalError::Failed`]). After an error the log takes nothing more: what the disk holds
+    /// is then unknown.
     pub fn sync(&mut self) -> Result<(), WalError> {
         self.guarded(|wal| {
             wal.write_buffer()?;
@@ -208,6 +215,9 @@ impl Wal {
 
     /// Hands what is buffered to the operating system without waiting for the disk: enough for a commit index, which
     /// may be lost, when no caller waits.
+    ///
+    /// # Errors
+    /// As [`Self::sync`].
     pub fn flush(&mut self) -> Result<(), WalError> {
         self.guarded(|wal| {
             wal.write_buffer()?;
@@ -217,6 +227,9 @@ impl Wal {
 
     /// Records durably that the state this log led to up to `mark.index` is kept elsewhere, which must already be
     /// durable. `conf_state` must be set, as etcd demands.
+    ///
+    /// # Errors
+    /// As [`Self::sync`].
     pub fn mark_snapshot(&mut self, mark: &walpb::Snapshot) -> Result<(), WalError> {
         // A mark above the commit index does not count. What is in a checkpoint is committed, but that may have been
         // learned after the last hard state that was written.
@@ -232,6 +245,9 @@ impl Wal {
     /// `state` is the hard state that comes with it. Both become durable before anything behind them is written: an
     /// entry that follows a snapshot means nothing without it. Nor does a commit index above the mark, which counts such
     /// entries: it is written with them.
+    ///
+    /// # Errors
+    /// As [`Self::sync`].
     pub fn install_snapshot(
         &mut self,
         mark: &walpb::Snapshot,
@@ -259,6 +275,9 @@ impl Wal {
     }
 
     /// Gives up the segments that are not needed to read from a snapshot mark at `index`. Returns how many.
+    ///
+    /// # Errors
+    /// The disk refused. Some of the segments may be gone.
     pub fn release_before(&mut self, index: u64) -> Result<usize, WalError> {
         let count = segment::position_for(&self.segments, index).unwrap_or(0);
         if count == 0 {
