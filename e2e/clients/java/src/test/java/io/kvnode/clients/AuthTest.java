@@ -31,7 +31,7 @@ class AuthTest {
           ErrorCode.PERMISSION_DENIED, refusal(alice.getKVClient().get(bytes("private"))).getErrorCode());
 
       Seen seen = new Seen();
-      alice.getWatchClient().watch(bytes("public/java"), seen);
+      seen.watch(alice, "public/java");
       answer(root.getKVClient().put(bytes("public/java"), bytes("3")));
       assertEquals(List.of("PUT 3"), seen.next(1));
     }

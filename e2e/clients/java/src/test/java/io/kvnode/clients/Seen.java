@@ -1,9 +1,12 @@
 package io.kvnode.clients;
 
 import static io.kvnode.clients.Servers.PATIENCE_SECONDS;
+import static io.kvnode.clients.Servers.bytes;
 import static io.kvnode.clients.Servers.text;
 
+import io.etcd.jetcd.Client;
 import io.etcd.jetcd.Watch;
+import io.etcd.jetcd.options.WatchOption;
 import io.etcd.jetcd.watch.WatchEvent;
 import io.etcd.jetcd.watch.WatchResponse;
 import java.util.ArrayList;
@@ -30,6 +33,12 @@ final class Seen implements Watch.Listener {
 
   @Override
   public void onCompleted() {}
+
+  /** Watches a key, and returns once the server has made the watch: jetcd itself does not wait for that. */
+  void watch(Client client, String key) throws InterruptedException {
+    client.getWatchClient().watch(bytes(key), WatchOption.builder().withCreateNotify(true).build(), this);
+    within(answers);
+  }
 
   /** The next {@code count} events, as "PUT value" and "DELETE". */
   List<String> next(int count) throws InterruptedException {

@@ -17,7 +17,7 @@ class TlsTest {
   void servesWhoHasACertificate() throws Exception {
     try (Client client = secured("CLIENTS_TLS", true).build()) {
       Seen seen = new Seen();
-      client.getWatchClient().watch(bytes("tls"), seen);
+      seen.watch(client, "tls");
       answer(client.getKVClient().put(bytes("tls"), bytes("1")));
       assertEquals(1, answer(client.getKVClient().get(bytes("tls"))).getCount());
       assertEquals(List.of("PUT 1"), seen.next(1));
