@@ -21,6 +21,7 @@ use kvnode_proto::etcdserverpb::{
     PutRequest, RangeRequest, cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
     maintenance_client::MaintenanceClient,
 };
+use kvnode_proto::v3lockpb::{LockRequest, lock_client::LockClient};
 use rustix::process::Signal;
 
 use crate::support::{
@@ -758,11 +759,13 @@ fn a_write_without_a_leader_ends_by_the_clients_deadline_and_not_with_an_error_t
             assert!(waited.elapsed() < Duration::from_secs(30), "the leader is still believed in");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        let write = put(&channel, "k", "v").await.unwrap_err();
-        assert_eq!(
-            (write.code(), write.message()),
-            (tonic::Code::DeadlineExceeded, "context deadline exceeded")
-        );
+        let mut locks = LockClient::new(channel.clone());
+        let (write, lock) =
+            tokio::join!(put(&channel, "k", "v"), locks.lock(LockRequest { name: "l".into(), lease: 7 }));
+        for refusal in [write.unwrap_err(), lock.unwrap_err()] {
+            let told = (refusal.code(), refusal.message());
+            assert_eq!(told, (tonic::Code::DeadlineExceeded, "context deadline exceeded"));
+        }
         let read = keys(&cluster.members[left], false).await.unwrap_err();
         assert!(read.contains("etcdserver: request timed out"), "a read is worth asking again: {read}");
     });

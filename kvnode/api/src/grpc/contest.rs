@@ -25,10 +25,12 @@ use crate::error;
 /// Time to live of a lease that a client left to the server, in seconds (etcd's `defaultSessionTTL`).
 const SESSION_TTL_SECONDS: i64 = 60;
 
-/// A failure as etcd's server hands it on: its inner client has taken the code off.
+/// A failure as etcd's server hands it on: its inner client has taken the code off. A deadline is no failure of that
+/// client, and keeps its code.
 #[expect(clippy::needless_pass_by_value, reason = "what `map_err` wants")]
 pub(super) fn inner(status: Status) -> Status {
-    Status::new(Code::Unknown, status.message())
+    let code = if status.code() == Code::DeadlineExceeded { Code::DeadlineExceeded } else { Code::Unknown };
+    Status::new(code, status.message())
 }
 
 /// A failure of a lock or an election.
