@@ -36,10 +36,10 @@ fn state(member: &LocalMember, metrics: &Metrics) {
     mvcc.keys.set(signed(view.key_count()));
     mvcc.current_revision.set(view.revision().0);
     mvcc.compact_revision.set(view.compact_revision().0);
-    let (live, waiting) = member.watches().load();
+    let (prompt, waiting) = member.watches().load();
     mvcc.pending_events.set(i64::try_from(waiting).unwrap_or(i64::MAX));
     // The two are not read at the same instant.
-    mvcc.slow_watchers.set((mvcc.watchers.get() - i64::try_from(live).unwrap_or(i64::MAX)).max(0));
+    mvcc.slow_watchers.set((mvcc.watchers.get() - i64::try_from(prompt).unwrap_or(i64::MAX)).max(0));
     let server = &metrics.server;
     server.auth_revision.set(signed(view.authorizer().revision()));
     server.cluster_version.reset();

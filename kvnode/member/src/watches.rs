@@ -44,10 +44,12 @@ impl Watches {
         shared.wake(woken);
     }
 
-    /// Watchers that are up to date, and changes that wait for their streams.
+    /// Watchers whose clients keep up, and changes that wait for their streams.
     pub fn load(&self) -> (usize, usize) {
+        /// etcd calls the watchers of a stream slow when more than so many answers wait for it (`chanBufLen`).
+        const PROMPT_CHANGES_MAX: usize = 128;
         let hub = &self.shared.lock().hub;
-        (hub.live_watchers(), hub.waiting_changes())
+        (hub.prompt_watchers(PROMPT_CHANGES_MAX), hub.waiting_changes())
     }
 
     /// Opens a stream.

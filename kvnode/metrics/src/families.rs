@@ -156,7 +156,7 @@ families! {
         compaction_keys: counter("etcd_debugging_mvcc_db_compaction_keys_total", "Revisions that compactions removed.");
         watch_streams: gauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams.");
         watchers: gauge("etcd_debugging_mvcc_watcher_total", "Watchers.");
-        slow_watchers: gauge("etcd_debugging_mvcc_slow_watcher_total", "Watchers that have to read the log to catch up.");
+        slow_watchers: gauge("etcd_debugging_mvcc_slow_watcher_total", "Watchers that catch up, or whose clients do not keep up.");
         pending_events: gauge("etcd_debugging_mvcc_pending_events_total", "Events that wait for their watchers.");
         events: counter("etcd_debugging_mvcc_events_total", "Events sent.");
         current_revision: gauge("etcd_debugging_mvcc_current_revision", "The current revision.");

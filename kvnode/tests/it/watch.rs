@@ -297,6 +297,20 @@ fn a_stopping_member_ends_its_streams() {
 }
 
 #[test]
+fn a_watcher_is_slow_long_before_its_inbox_is_full() {
+    let member = Member::start();
+    block_on(async {
+        let mut session = Session::open(&member).await;
+        session.create(on("k")).await;
+        // The connection takes a few hundred of these.
+        for _ in 0..700 {
+            session.put("k", &"v".repeat(20 * 1024)).await;
+        }
+        assert_eq!(member.metric("etcd_debugging_mvcc_slow_watcher_total "), Some(1.0));
+    });
+}
+
+#[test]
 fn metrics_tell_of_watchers_whose_client_does_not_read() {
     const WATCHERS: usize = 100;
     const SLOW: &str = "etcd_debugging_mvcc_slow_watcher_total ";

@@ -99,6 +99,13 @@ impl WatchHub {
         self.streams.values().map(|inbox| inbox.live.len()).sum()
     }
 
+    /// Number of watchers that are up to date, and for whose streams no more than `changes_max` changes wait.
+    #[must_use]
+    pub fn prompt_watchers(&self, changes_max: usize) -> usize {
+        let prompt = self.streams.values().filter(|inbox| inbox.changes.len() <= changes_max);
+        prompt.map(|inbox| inbox.live.len()).sum()
+    }
+
     /// Number of changes that wait for their streams to collect them.
     #[must_use]
     pub fn waiting_changes(&self) -> usize {
