@@ -331,6 +331,15 @@ fn container_trouble(status: &ContainerStatus) -> Option<PodTrouble> {
         }
         "CrashLoopBackOff" | "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => {
             let last = status.last_state.as_ref().and_then(|s| s.terminated.as_ref());
+            if last.is_some_and(|end| end.reason.as_deref() == Some("OOMKilled")) {
+                let place = if status.name == MEMBER_CONTAINER {
+                    "spec.resources"
+                } else {
+                    "the template that adds it"
+                };
+                let message = format!("it ran out of memory (OOMKilled); raise limits.memory in {place}");
+                return Some(PodTrouble::Failing { message });
+            }
             let said =
                 last.and_then(|t| t.message.as_deref()).filter(|m| !m.trim().is_empty()).map(last_words);
             let code = last.map(|t| format!("exit code {}", t.exit_code));
@@ -680,6 +689,11 @@ mod tests {
         assert_eq!(itself.trouble, Some(PodTrouble::Failing { message: "back-off: bye".to_owned() }));
         let silent = pod(&serde_json::json!({"phase": "Running"}));
         assert_eq!(silent.container, ContainerState::Unknown);
+        let mut killed = own(&looping, false);
+        killed["lastState"] = serde_json::json!({"terminated": {"exitCode": 137, "reason": "OOMKilled"}});
+        let killed = pod(&serde_json::json!({"phase": "Running", "containerStatuses": [killed]}));
+        let message = "it ran out of memory (OOMKilled); raise limits.memory in spec.resources".to_owned();
+        assert_eq!(killed.trouble, Some(PodTrouble::Failing { message }));
     }
 
     #[test]
