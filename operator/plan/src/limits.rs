@@ -20,6 +20,9 @@ pub const RECHECK_IDLE: Duration = Duration::from_secs(60);
 /// How soon to look again at what is done and only waits to be deleted: a watch reports every change of it.
 pub const RECHECK_DONE: Duration = Duration::from_secs(3600);
 
+/// How long a Job may go on after its backup was stored. Kubernetes completes it within seconds if nothing else runs in its pod.
+pub const JOB_LINGERS_SECONDS: i64 = 60;
+
 /// A learner may be promoted when it lacks at most this many log entries. etcd itself demands that a learner
 /// has at least 90 % of the leader's log; this is stricter for short logs and cheap to reach for a live one.
 pub const LEARNER_LAG_ENTRIES: u64 = 1000;

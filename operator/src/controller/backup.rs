@@ -112,6 +112,9 @@ async fn observe(
         let verify_job = job_with_result(ctx, namespace, backup, &verify_job, &pods).await?;
         (wanted_backup_secrets(backup, cluster.as_deref()), job, verify_job)
     };
+    let delete_job = cached(names::backup_delete_job(&name));
+    let delete_job =
+        if namespace_terminating { delete_job } else { with_refusal(ctx, namespace, delete_job).await };
     Ok(ObservedBackup {
         now: Timestamp::now(),
         settings: ctx.settings.clone(),
@@ -120,7 +123,7 @@ async fn observe(
         secrets: children::secrets(ctx, namespace, wanted, From::Caches).await?,
         job,
         verify_job,
-        delete_job: cached(names::backup_delete_job(&name)),
+        delete_job,
         namespace_terminating,
         refusal: ctx.failures(backup).last().map(|failure| failure.error.clone()),
     })
@@ -149,16 +152,23 @@ async fn job_with_result(
     cached_pods: &[Arc<Pod>],
 ) -> Result<Option<JobView>, PassError> {
     let job = job_view(ctx, namespace, backup, name, cached_pods);
-    let ended = backup.has_ended();
-    if ended || !job.as_ref().is_some_and(BackupResult::is_lost) {
-        let live = Caches::get(&ctx.caches.jobs, namespace, name);
-        return Ok(match (job, live) {
-            (Some(view), Some(live)) if !ended => Some(refused::of_job(&ctx.reader, &live, view).await),
-            (view, _) => view,
-        });
+    if backup.has_ended() {
+        return Ok(job);
+    }
+    if !job.as_ref().is_some_and(BackupResult::is_lost) {
+        return Ok(with_refusal(ctx, namespace, job).await);
     }
     let pods = children::read_pods_of_job(ctx, namespace, name).await?;
     Ok(job_view(ctx, namespace, backup, name, &pods))
+}
+
+/// The Job with why its pod is refused, if it is.
+async fn with_refusal(ctx: &Context, namespace: &str, job: Option<JobView>) -> Option<JobView> {
+    let view = job?;
+    Some(match Caches::get(&ctx.caches.jobs, namespace, &view.name) {
+        Some(live) => refused::of_job(&ctx.reader, &live, view).await,
+        None => view,
+    })
 }
 
 /// Shows the backup if it is a good one of the cluster. One of a former cluster of the name says nothing of the present

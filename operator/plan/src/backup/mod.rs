@@ -66,7 +66,7 @@ pub struct BackupPlan {
     pub finalizer: FinalizerChange,
     /// A Job to create if absent (the backup, or the deletion of its stored object). Never changed.
     pub job: Option<Job>,
-    /// A Job of a former spec to delete (UID precondition): the next pass makes it anew.
+    /// A Job to delete (UID precondition): one of a former spec, which the next pass makes anew, or one that outlives its work.
     pub outdated_job: Option<JobRef>,
     /// UID of this object if retention marked it and it was not deleted since: the operator ended in between.
     pub delete: Option<String>,
@@ -83,6 +83,12 @@ pub struct BackupPlan {
 pub struct JobRef {
     pub name: String,
     pub uid: String,
+}
+
+impl JobRef {
+    fn to(job: &JobView) -> Self {
+        Self { name: job.name.clone(), uid: job.uid.clone() }
+    }
 }
 
 /// What the backup Job prints as its termination message (`/dev/termination-log`) when it succeeded; when it

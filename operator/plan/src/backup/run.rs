@@ -74,6 +74,7 @@ pub fn plan_backup(observed: &ObservedBackup) -> BackupPlan {
     if observed.backup.has_ended() {
         hold_for(&mut plan.status.conditions, plan.status.observed_generation);
         plan.recheck = limits::RECHECK_DONE;
+        end_lingering_job(observed, &mut plan);
         return plan;
     }
     let outcome = match job(observed) {
@@ -83,6 +84,19 @@ pub fn plan_backup(observed: &ObservedBackup) -> BackupPlan {
     plan.recheck = recheck(job(observed), &outcome);
     tell(observed, &mut plan, &outcome);
     plan
+}
+
+/// A container that a webhook has put beside ours would run, and hold what it requests, until the deadline of the Job. The Job of a
+/// backup that failed stays: its log is wanted, and it is the only sign that something may have been stored.
+fn end_lingering_job(observed: &ObservedBackup, plan: &mut BackupPlan) {
+    let stored_at = plan.status.completed_at.as_ref().filter(|_| plan.status.key.is_some()).map(|at| at.0);
+    let mut jobs = observed.job.iter().chain(&observed.verify_job);
+    let unfinished = jobs.find(|job| job.outcome == JobOutcome::Running && !job.terminating);
+    let (Some(stored_at), Some(job)) = (stored_at, unfinished) else { return };
+    plan.recheck = limits::RECHECK_REST;
+    if observed.now.as_second() - stored_at.as_second() >= limits::JOB_LINGERS_SECONDS {
+        plan.outdated_job = Some(JobRef::to(job));
+    }
 }
 
 /// The Job whose end is the backup's: the first one, or the second once the first has stored the backup and its result
@@ -236,7 +250,7 @@ fn with_job(observed: &ObservedBackup, job: &JobView, plan: &mut BackupPlan) -> 
         JobOutcome::Running
             if !job.terminating && wanted_job(observed).is_ok_and(|wanted| job.is_outdated(&wanted)) =>
         {
-            plan.outdated_job = Some(JobRef { name: job.name.clone(), uid: job.uid.clone() });
+            plan.outdated_job = Some(JobRef::to(job));
             let message = format!("Job {} is made anew, as the spec says now", job.name);
             Outcome { phase: BackupPhase::Running, reason: Reason::Running, message }
         }
@@ -381,7 +395,7 @@ fn delete(observed: &ObservedBackup, plan: &mut BackupPlan) {
     let at_it = jobs.find(|job| job.outcome == JobOutcome::Running);
     if let Some(job) = at_it.filter(|_| plan.status.key.is_none()) {
         if has_never_run(job) && !job.terminating {
-            plan.outdated_job = Some(JobRef { name: job.name.clone(), uid: job.uid.clone() });
+            plan.outdated_job = Some(JobRef::to(job));
         }
         plan.recheck = limits::RECHECK_REST;
         return;
@@ -398,11 +412,8 @@ fn delete(observed: &ObservedBackup, plan: &mut BackupPlan) {
             return;
         }
         (None, Err(message)) => Some(message),
-        (Some(job), _) => match job.outcome {
-            JobOutcome::Running => {
-                plan.recheck = limits::RECHECK_REST;
-                return;
-            }
+        (Some(job), wanted) => match job.outcome {
+            JobOutcome::Running => return await_deletion(job, wanted.ok().as_ref(), observed.now, plan),
             JobOutcome::Succeeded => None,
             JobOutcome::Failed => Some(job.error()),
         },
@@ -423,6 +434,20 @@ fn delete(observed: &ObservedBackup, plan: &mut BackupPlan) {
             message,
             related: None,
         });
+    }
+}
+
+/// Tells what keeps the Job that deletes from its work, and has it made anew when its template is corrected.
+fn await_deletion(job: &JobView, wanted: Option<&Job>, now: Timestamp, plan: &mut BackupPlan) {
+    plan.recheck = limits::RECHECK_REST;
+    if !job.terminating && wanted.is_some_and(|wanted| job.is_outdated(wanted)) {
+        plan.outdated_job = Some(JobRef::to(job));
+    }
+    let Outcome { reason, message, .. } = running(job, now);
+    if reason != Reason::Running {
+        let condition =
+            NewCondition { type_: ConditionType::Degraded, status: ConditionStatus::True, reason, message };
+        set_condition(&mut plan.status.conditions, condition, plan.status.observed_generation, now);
     }
 }
 

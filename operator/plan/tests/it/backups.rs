@@ -11,7 +11,7 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use operator_plan::backup::{FinalizerChange, ObservedBackup, plan_backup};
-use operator_plan::observed::{JobActivity, JobOutcome, JobView, PodTrouble, TokenEndpoints};
+use operator_plan::observed::{JobActivity, JobOutcome, JobView, PodTrouble, Refusal, TokenEndpoints};
 use operator_plan::resources::job_templates;
 use operator_plan::validate::TOO_LARGE_ANNOTATION;
 use operator_plan::wanted_backup_secrets;
@@ -539,6 +539,38 @@ fn a_job_that_cannot_start_is_made_anew_when_its_spec_is_corrected() {
     seen.job.as_mut().unwrap().activity = JobActivity::Idle;
     seen.secrets.clear();
     assert_eq!(plan_backup(&seen).outdated_job, None);
+}
+
+#[test]
+fn a_job_that_cannot_delete_says_why_and_is_made_anew_when_its_template_is_corrected() {
+    let mut seen = ObservedBackup { backup: succeeded("nightly", "core"), ..observed() };
+    seen.backup.spec.deletion_policy = crds::cluster::DeletionPolicy::Delete;
+    seen.backup.metadata.finalizers = Some(vec![STORED_OBJECT_FINALIZER.to_owned()]);
+    seen.backup.metadata.deletion_timestamp = Some(Time(now()));
+    let made = JobView::from_objects(&plan_backup(&seen).job.unwrap(), &[]);
+    let refusal = Refusal { since: Timestamp::UNIX_EPOCH, message: "exceeded quota".into() };
+    seen.delete_job = Some(JobView { refusal: Some(refusal), ..made });
+    let plan = plan_backup(&seen);
+    let degraded = find(&plan.status.conditions, ConditionType::Degraded).unwrap();
+    assert!(degraded.message.contains("nightly-delete cannot be created: exceeded quota"), "{degraded:?}");
+    assert_eq!((plan.outdated_job, plan.finalizer), (None, FinalizerChange::Keep));
+    let template = serde_json::json!({"spec": {"tolerations": [{"operator": "Exists"}]}});
+    seen.backup.spec.job_template = Some(serde_json::from_value(template).unwrap());
+    assert_eq!(plan_backup(&seen).outdated_job.unwrap().name, "nightly-delete");
+}
+
+#[test]
+fn a_job_that_outlives_its_stored_backup_is_deleted() {
+    let stored = ObservedBackup { backup: succeeded("nightly", "core"), ..observed() };
+    for (outcome, seconds, goes) in [
+        (JobOutcome::Running, 59, false),
+        (JobOutcome::Running, 60, true),
+        (JobOutcome::Succeeded, 60, false),
+    ] {
+        let now = now() + jiff::SignedDuration::from_secs(seconds);
+        let plan = plan_backup(&ObservedBackup { now, job: Some(job(outcome, "")), ..stored.clone() });
+        assert_eq!(plan.outdated_job.is_some(), goes, "{outcome:?} after {seconds} s");
+    }
 }
 
 #[test]
