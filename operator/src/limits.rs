@@ -110,6 +110,9 @@ pub const ACCEPTED_MAX: usize = 16 * 1024;
 pub const UPLOAD_PART_BYTES: usize = 16 * 1024 * 1024;
 /// Bytes that are decompressed at once: what a stored object makes of itself is bounded by the disk, not by memory.
 pub const DECOMPRESSION_STEP_BYTES: usize = 64 * 1024;
+/// Revisions that a restore leaves out, so that none is used again that a write after the backup may have had. etcd advises this
+/// number, and a recovery of the quorum leaves out as many: it lasts for a week of 1500 writes per second.
+pub const REVISIONS_LEFT_OUT: i64 = 1_000_000_000;
 /// Parts in flight: two hide the store's latency and keep a backup pod below 64 MiB.
 pub const UPLOAD_PARTS_IN_FLIGHT: usize = 2;
 /// Largest message of the snapshot stream. etcd sends 32 KiB blobs; anything near this is not a snapshot.

@@ -12,6 +12,8 @@ use e2e::{
     writer::{self, Connections, Writer},
 };
 use kube::Api;
+use kvnode_proto::etcdserverpb::RangeRequest;
+use tonic::Code;
 use witness::report::Report;
 
 /// A backup of a small cluster is a matter of seconds; most of this is starting pods.
@@ -35,8 +37,20 @@ fn a_backup_restores_into_a_new_cluster_with_the_same_keys() {
         scenario.apply(&manifests::with_spec(&manifests::cluster("again", 3), &source)).await?;
         let again = Cluster::named(scenario, "again", 3);
         again.wait_ready(HEAL_LIMIT).await?;
+        has_left_out_revisions(&again, status.revision.unwrap_or_default()).await?;
         writer::all_there(&written, &again).await
     });
+}
+
+/// The revision is a billion above that of the backup, which cannot be read any more.
+async fn has_left_out_revisions(cluster: &Cluster, saved: i64) -> Result<()> {
+    let mut kv = cluster.some_member(0).await?.kv();
+    let at = |revision| RangeRequest { key: "any".into(), revision, ..RangeRequest::default() };
+    let now = kv.range(at(0)).await?.into_inner().header.context("an answer has a header")?.revision;
+    ensure!(now >= saved + 1_000_000_000, "the revision went from {saved} to {now}");
+    let refusal = kv.range(at(saved)).await.err().map(|refusal| refusal.code());
+    ensure!(refusal == Some(Code::OutOfRange), "revision {saved} is answered with {refusal:?}");
+    Ok(())
 }
 
 #[test]

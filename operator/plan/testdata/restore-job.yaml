@@ -2,7 +2,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   annotations:
-    kvnode.io/template-hash: 14432859eba0bb29
+    kvnode.io/template-hash: 96488acfd6d8fa66
   labels:
     app.kubernetes.io/component: restore
     app.kubernetes.io/instance: core
@@ -82,7 +82,7 @@ spec:
           type: RuntimeDefault
       volumes:
       - emptyDir:
-          sizeLimit: "8657043456"
+          sizeLimit: "17246978048"
         name: scratch
       - name: data
         persistentVolumeClaim:

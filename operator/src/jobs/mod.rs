@@ -18,6 +18,7 @@ pub mod backup;
 pub mod delete;
 pub mod fetch;
 pub mod progress;
+mod raise;
 pub mod restore;
 pub mod source;
 pub mod upload;

@@ -13,6 +13,7 @@ use kvnode_storage::restore::{RestorePlan, SoleMember, is_done, restore};
 use kvnode_storage::vfs::{RealDisk, Vfs};
 use serde::Serialize;
 
+use super::raise::raise;
 use super::{JobError, fetch};
 use crate::cli::RestoreArgs;
 use crate::store;
@@ -34,7 +35,7 @@ pub struct RestoreResult {
 pub async fn run(args: RestoreArgs) -> Result<RestoreResult, JobError> {
     let target = store::open(&args.store)?;
     let snapshot = args.scratch_dir.join("snapshot.db");
-    let plan = plan(&args, &snapshot)?;
+    let plan = plan(&args, &args.scratch_dir.join("raised.db"))?;
     let result = RestoreResult {
         location: target.location.clone(),
         data_dir: args.data_dir.display().to_string(),
@@ -46,8 +47,9 @@ pub async fn run(args: RestoreArgs) -> Result<RestoreResult, JobError> {
         return Ok(result);
     }
     fetch::download(&target, &args.expected.into(), &snapshot).await?;
+    let (revision, plan) = blocking(plan, move |vfs, plan| raise(&**vfs, &snapshot, &plan.snapshot)).await?;
     let (bytes, _) = blocking(plan, |vfs, plan| Ok(restore(vfs, plan)?)).await?;
-    tracing::info!(data_dir = result.data_dir, bytes, location = result.location, "restored");
+    tracing::info!(data_dir = result.data_dir, bytes, revision, location = result.location, "restored");
     Ok(result)
 }
 

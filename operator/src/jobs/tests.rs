@@ -23,6 +23,7 @@ use super::{Compression, backup, delete, fetch, restore};
 use crate::cli::{BackupArgs, DeleteArgs, ExpectedArgs, FetchArgs, RestoreArgs, StoreArgs};
 
 mod attempts;
+mod revisions;
 mod stores;
 
 /// A database with three revisions of two keys, one of them deleted.

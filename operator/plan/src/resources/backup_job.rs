@@ -72,7 +72,7 @@ pub fn backup_job(
     access.arguments = arguments;
     access.volumes.push(secret_volume("operator-tls", cluster.operator_secret.clone()));
     access.mounts.push(mount("operator-tls", TLS_DIR, Access::ReadOnly));
-    job::add_scratch(&mut access, &cluster.storage);
+    job::add_scratch(&mut access, &cluster.storage, 1);
     let tries = Tries { retries: RETRIES, timeout_seconds: backup.spec.timeout_seconds };
     job_of(backup, names::backup_job(&backup_name(backup)), context, access, tries)
 }

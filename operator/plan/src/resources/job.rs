@@ -27,9 +27,9 @@ use crate::validate::quantity_bytes;
 /// Our container in every Job. Its end is the Job's: what a webhook puts beside it does not count.
 pub const JOB_CONTAINER: &str = "operator";
 
-/// Where a Job may put one copy of the database.
+/// Where a Job may put copies of the database.
 pub(super) const SCRATCH_DIR: &str = "/scratch";
-/// The smallest volume a cluster may have; also the room beside one copy of the database.
+/// The smallest volume a cluster may have; also the room beside the copies of the database.
 const SCRATCH_SLACK_BYTES: u64 = 64 << 20;
 
 /// Memory that is asked for: two parts of an upload in flight, and above the least that a LimitRange usually demands.
@@ -142,9 +142,9 @@ fn resources() -> ResourceRequirements {
     }
 }
 
-/// Room for one copy of a database that lives on volumes of the size `storage`.
-pub(super) fn add_scratch(access: &mut StoreAccess, storage: &str) {
-    let bytes = quantity_bytes(storage).map(|bytes| bytes.saturating_add(SCRATCH_SLACK_BYTES));
+/// Room for so many copies of a database that lives on volumes of the size `storage`.
+pub(super) fn add_scratch(access: &mut StoreAccess, storage: &str, copies: u64) {
+    let bytes = quantity_bytes(storage).map(|bytes| bytes.saturating_mul(copies).saturating_add(SCRATCH_SLACK_BYTES));
     access.volumes.push(Volume {
         name: "scratch".to_owned(),
         empty_dir: Some(EmptyDirVolumeSource {

@@ -79,8 +79,8 @@ pub fn restore_job(
         format!("--cluster-id={}", cluster_id(&[member]).hex16()),
         format!("--cluster-uid={}", cluster.token),
     ]);
-    // Not on the data volume: nothing of the download may be left there.
-    job::add_scratch(&mut access, &cluster.spec.storage.size);
+    // Not on the data volume: nothing of the download may be left there. The second copy has the raised revision.
+    job::add_scratch(&mut access, &cluster.spec.storage.size, 2);
     access.mounts.push(mount("data", DATA_MOUNT, Access::ReadWrite));
     access.volumes.push(Volume {
         name: "data".to_owned(),
