@@ -171,6 +171,17 @@ pub enum OperationKind {
 }
 
 impl OperationKind {
+    /// Every kind.
+    pub const ALL: [Self; 7] = [
+        Self::Defragment,
+        Self::MoveLeader,
+        Self::Restart,
+        Self::Compact,
+        Self::ReplaceMember,
+        Self::RotateCertificates,
+        Self::RecoverQuorum,
+    ];
+
     /// The name as the spec holds it.
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use crds::conditions::ConditionType;
+use crds::operation::OperationKind;
 use crds::progress::OperationType;
 
 use crate::lease::Leadership;
-use crate::metrics::{BackupFigures, MemberCounts, Metrics};
+use crate::metrics::{BackupFigures, MemberCounts, Metrics, OperationFigures, Outcome};
 
 mod argocd;
 pub(crate) mod chart;
@@ -52,7 +54,12 @@ fn exposition() -> String {
     metrics.pass_failed("EtcdCluster", "Member", Duration::ZERO);
     metrics.watch_failed("Pod");
     metrics.leading(Leadership::fixed(true));
+    metrics.queue("EtcdCluster", Arc::default());
     metrics.api_write("PATCH", "pods");
+    metrics.api_request("PATCH", Duration::ZERO);
+    let (kind, outcome) = (OperationKind::Restart, Outcome::Success);
+    let ended = OperationFigures { kind, outcome, finished_at_seconds: 0.0, duration_seconds: 0.0 };
+    metrics.operation_ended("db", "core", ended);
     metrics.conditions("db", "core", ConditionType::ALL.iter().map(|type_| (type_.as_str(), "True")));
     metrics.members("db", "core", MemberCounts::default());
     metrics.operation("db", "core", &OperationType::ALL.map(OperationType::as_str), None);

@@ -1,11 +1,16 @@
-//! The Kubernetes client. It counts every write, so that a metric shows whether an operator at rest writes nothing.
+//! The Kubernetes client. It counts every write, so that a metric shows whether an operator at rest writes nothing, and
+//! measures how long the API server takes to answer.
 
 use std::sync::Arc;
+use std::task::{Context, Poll};
 
+use futures::future::BoxFuture;
 use kube::client::{Body, ClientBuilder};
 use kube::{Client, Config};
 use thiserror::Error;
-use tower::util::MapRequestLayer;
+use tokio::time::Instant;
+use tower::Service;
+use tower::layer::layer_fn;
 
 use crate::limits;
 use crate::metrics::Metrics;
@@ -31,13 +36,50 @@ fn build(mut config: Config, metrics: Arc<Metrics>) -> Result<Client, ClientErro
     // word. The time counts from the request on, however long the connection was kept before.
     config.read_timeout = Some(limits::API_SILENCE);
     config.reset_reader_on_write = true;
-    let count = MapRequestLayer::new(move |request: http::Request<Body>| {
-        if let Some(resource) = written_resource(request.method(), request.uri().path()) {
-            metrics.api_write(request.method().as_str(), resource);
+    let measured = layer_fn(move |inner| Measured { inner, metrics: Arc::clone(&metrics) });
+    Ok(ClientBuilder::try_from(config)?.with_layer(&measured).build())
+}
+
+/// Counts and times the requests that pass through it.
+struct Measured<S> {
+    inner: S,
+    metrics: Arc<Metrics>,
+}
+
+impl<S: Service<http::Request<Body>, Future: Send + 'static>> Service<http::Request<Body>> for Measured<S> {
+    type Response = S::Response;
+    type Error = S::Error;
+    type Future = BoxFuture<'static, Result<S::Response, S::Error>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
+        self.inner.poll_ready(context)
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        let method = request.method().clone();
+        if let Some(resource) = written_resource(&method, request.uri().path()) {
+            self.metrics.api_write(method.as_str(), resource);
         }
-        request
-    });
-    Ok(ClientBuilder::try_from(config)?.with_layer(&count).build())
+        let stopwatch = Stopwatch { metrics: Arc::clone(&self.metrics), method, began: Instant::now() };
+        let answer = self.inner.call(request);
+        Box::pin(async move {
+            let _running = stopwatch;
+            answer.await
+        })
+    }
+}
+
+/// Reports its time when it is dropped. The slowest requests are given up by their callers, and must not be left out.
+struct Stopwatch {
+    metrics: Arc<Metrics>,
+    method: http::Method,
+    began: Instant,
+}
+
+impl Drop for Stopwatch {
+    fn drop(&mut self) {
+        self.metrics.api_request(self.method.as_str(), self.began.elapsed());
+    }
 }
 
 /// The resource that a request may change, such as `pods`; `None` for a read.
@@ -74,17 +116,30 @@ mod tests {
     use k8s_openapi::api::core::v1::Pod;
     use kube::Api;
 
-    #[tokio::test(start_paused = true)]
-    async fn a_server_that_says_nothing_is_given_up() {
-        // The system connects it; nothing reads the request.
-        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}", silent.local_addr().unwrap()).parse().unwrap();
+    /// The pods of a server that says nothing: the system connects to it, and nothing reads the request.
+    fn silent(metrics: &Arc<Metrics>) -> (std::net::TcpListener, Api<Pod>) {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
         let mut config = Config::new(url);
         // Not the system's authorities, which a machine may lack.
         config.root_cert = Some(Vec::new());
-        let pods: Api<Pod> = Api::default_namespaced(build(config, Arc::default()).unwrap());
+        (listener, Api::default_namespaced(build(config, Arc::clone(metrics)).unwrap()))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_server_that_says_nothing_is_given_up() {
+        let (_listener, pods) = silent(&Arc::default());
         let answer = tokio::time::timeout(2 * limits::API_SILENCE, pods.get("core-0")).await;
         assert!(answer.expect("the request ends").is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_is_measured_even_if_it_is_given_up() {
+        let metrics = Arc::default();
+        let (_listener, pods) = silent(&metrics);
+        tokio::time::timeout(std::time::Duration::from_secs(3), pods.get("core-0")).await.unwrap_err();
+        let text = metrics.text().unwrap();
+        assert!(text.contains(r#"api_request_duration_seconds_sum{method="GET"} 3.0"#), "{text}");
     }
 
     #[test]

@@ -2,12 +2,13 @@
 //!
 //! Labels never carry keys, messages or anything else without a bound; series of a cluster go when it goes.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt::Error;
-use std::sync::OnceLock;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use crds::operation::OperationKind;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
@@ -17,6 +18,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
+use crate::controller::queue::Queue;
 use crate::lease::Leadership;
 
 type FloatGauge = Gauge<f64, AtomicU64>;
@@ -54,6 +56,12 @@ pub struct WriteLabels {
     resource: String,
 }
 
+/// A request to the Kubernetes API.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub struct RequestLabels {
+    method: String,
+}
+
 /// One cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ClusterLabels {
@@ -86,6 +94,25 @@ pub struct OperationLabels {
     r#type: &'static str,
 }
 
+/// Operations of one type on one cluster that ended in the same way.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub struct EndedLabels {
+    namespace: String,
+    cluster: String,
+    r#type: &'static str,
+    result: &'static str,
+}
+
+impl EndedLabels {
+    fn new(namespace: &str, cluster: &str, kind: OperationKind, outcome: Outcome) -> Self {
+        let result = match outcome {
+            Outcome::Success => "success",
+            Outcome::Error => "error",
+        };
+        Self { namespace: namespace.to_owned(), cluster: cluster.to_owned(), r#type: kind.as_str(), result }
+    }
+}
+
 /// Everything counted, and the text that shows it.
 pub struct Metrics {
     registry: Registry,
@@ -94,13 +121,18 @@ pub struct Metrics {
     waits: Family<Kind, Histogram, fn() -> Histogram>,
     durations: Family<Kind, Histogram, fn() -> Histogram>,
     active: Family<Kind, Gauge>,
+    depths: Family<Kind, Gauge>,
+    queues: Mutex<Vec<(&'static str, Arc<Queue>)>>,
     watch_errors: Family<WatchLabels, Counter>,
     leader: Gauge,
     leadership: OnceLock<Leadership>,
     writes: Family<WriteLabels, Counter>,
+    requests: Family<RequestLabels, Histogram, fn() -> Histogram>,
     conditions: Family<ConditionLabels, Gauge>,
     members: Family<RoleLabels, Gauge>,
     operations: Family<OperationLabels, Gauge>,
+    operation_at: Family<EndedLabels, FloatGauge>,
+    operation_seconds: Family<EndedLabels, FloatGauge>,
     backup_at: Family<ClusterLabels, FloatGauge>,
     backup_bytes: Family<ClusterLabels, Gauge>,
     backup_seconds: Family<ClusterLabels, FloatGauge>,
@@ -128,6 +160,26 @@ pub struct BackupFigures {
     pub duration_seconds: f64,
 }
 
+/// How an operation ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// It is done.
+    Success,
+    /// It was given up.
+    Error,
+}
+
+/// Figures of an `EtcdOperation` that has ended.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct OperationFigures {
+    pub kind: OperationKind,
+    pub outcome: Outcome,
+    /// When it ended, in seconds since 1970.
+    pub finished_at_seconds: f64,
+    /// How long it took once it had begun.
+    pub duration_seconds: f64,
+}
+
 fn pass_histogram() -> Histogram {
     // From a pass that reads caches only (1 ms) to one that met every deadline (65 s).
     Histogram::new(exponential_buckets(0.001, 2.0, 17))
@@ -149,23 +201,29 @@ impl Metrics {
             waits: Family::new_with_constructor(pass_histogram as fn() -> Histogram),
             durations: Family::new_with_constructor(pass_histogram as fn() -> Histogram),
             active: Family::default(),
+            depths: Family::default(),
+            queues: Mutex::default(),
             watch_errors: Family::default(),
             leader: Gauge::default(),
             leadership: OnceLock::new(),
             writes: Family::default(),
+            requests: Family::new_with_constructor(pass_histogram as fn() -> Histogram),
             conditions: Family::default(),
             members: Family::default(),
             operations: Family::default(),
+            operation_at: Family::default(),
+            operation_seconds: Family::default(),
             backup_at: Family::default(),
             backup_bytes: Family::default(),
             backup_seconds: Family::default(),
             certificate: Family::default(),
         };
-        metrics.register();
+        metrics.register_own();
+        metrics.register_clusters();
         metrics
     }
 
-    fn register(&mut self) {
+    fn register_own(&mut self) {
         let r = &mut self.registry;
         r.register(
             "build",
@@ -184,9 +242,19 @@ impl Metrics {
         );
         r.register("reconcile_duration_seconds", "Duration of passes", self.durations.clone());
         r.register("reconcile_active", "Passes under way", self.active.clone());
+        r.register("queue_depth", "Objects that are due and wait for their pass", self.depths.clone());
         r.register("watch_errors", "Failures of watches, by kind", self.watch_errors.clone());
         r.register("leader", "1 while this replica holds the lease", self.leader.clone());
         r.register("api_writes", "Writes sent to the Kubernetes API", self.writes.clone());
+        r.register(
+            "api_request_duration_seconds",
+            "Time until the Kubernetes API began to answer, or the request failed or was given up",
+            self.requests.clone(),
+        );
+    }
+
+    fn register_clusters(&mut self) {
+        let r = &mut self.registry;
         r.register(
             "cluster_condition",
             "1 for the status each condition of a cluster has now",
@@ -194,6 +262,16 @@ impl Metrics {
         );
         r.register("cluster_members", "Members of a cluster, by role", self.members.clone());
         r.register("operation_active", "1 while work of this type is under way", self.operations.clone());
+        r.register(
+            "last_operation_timestamp_seconds",
+            "End of the last EtcdOperation of this type that had this result",
+            self.operation_at.clone(),
+        );
+        r.register(
+            "last_operation_duration_seconds",
+            "Duration of the last EtcdOperation of this type that had this result",
+            self.operation_seconds.clone(),
+        );
         r.register(
             "backup_last_success_timestamp_seconds",
             "End of the last good backup",
@@ -215,9 +293,26 @@ impl Metrics {
     /// The exposition in OpenMetrics text.
     pub fn text(&self) -> Result<String, Error> {
         self.leader.set(i64::from(self.leadership.get().is_some_and(Leadership::held)));
+        self.count_queues();
         let mut text = String::new();
         encode(&mut text, &self.registry)?;
         Ok(text)
+    }
+
+    /// Objects become due as time passes, without any event. So they are counted when the figure is asked for.
+    fn count_queues(&self) {
+        let mut depths: HashMap<&'static str, usize> = HashMap::new();
+        for (kind, queue) in self.queues.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+            *depths.entry(kind).or_default() += queue.depth();
+        }
+        for (kind, depth) in depths {
+            self.depths.get_or_create(&Kind { kind }).set(i64::try_from(depth).unwrap_or(i64::MAX));
+        }
+    }
+
+    /// This queue of objects of `kind` is worked on from now on. Each served namespace has one.
+    pub fn queue(&self, kind: &'static str, queue: Arc<Queue>) {
+        self.queues.lock().unwrap_or_else(PoisonError::into_inner).push((kind, queue));
     }
 
     /// A pass over an object of `kind` ended well.
@@ -263,6 +358,11 @@ impl Metrics {
     pub fn api_write(&self, method: &str, resource: &str) {
         let labels = WriteLabels { method: method.to_owned(), resource: resource.to_owned() };
         self.writes.get_or_create(&labels).inc();
+    }
+
+    /// A request to the Kubernetes API is not waited for any longer.
+    pub fn api_request(&self, method: &str, took: Duration) {
+        self.requests.get_or_create(&RequestLabels { method: method.to_owned() }).observe(took.as_secs_f64());
     }
 
     /// Writes so far to one resource with one method; what tests of "at rest nothing is written" compare.
@@ -313,6 +413,16 @@ impl Metrics {
         }
     }
 
+    /// An operation on a cluster has ended. The newest one is shown, whatever order they are told in.
+    pub fn operation_ended(&self, namespace: &str, cluster: &str, figures: OperationFigures) {
+        let labels = EndedLabels::new(namespace, cluster, figures.kind, figures.outcome);
+        if figures.finished_at_seconds < self.operation_at.get_or_create(&labels).get() {
+            return;
+        }
+        self.operation_at.get_or_create(&labels).set(figures.finished_at_seconds);
+        self.operation_seconds.get_or_create(&labels).set(figures.duration_seconds);
+    }
+
     /// A good backup of a cluster. The newest one is shown, whatever order they are told in.
     pub fn backup(&self, namespace: &str, cluster: &str, figures: BackupFigures) {
         let labels = ClusterLabels { namespace: namespace.to_owned(), cluster: cluster.to_owned() };
@@ -338,6 +448,13 @@ impl Metrics {
         condition_types: &[&str],
         operations: &[&'static str],
     ) {
+        for kind in OperationKind::ALL {
+            for outcome in [Outcome::Success, Outcome::Error] {
+                let labels = EndedLabels::new(namespace, cluster, kind, outcome);
+                self.operation_at.remove(&labels);
+                self.operation_seconds.remove(&labels);
+            }
+        }
         let (namespace, cluster) = (namespace.to_owned(), cluster.to_owned());
         for type_ in condition_types.iter().collect::<HashSet<_>>() {
             for status in ["True", "False", "Unknown"] {
@@ -385,6 +502,9 @@ mod tests {
             BackupFigures { finished_at_seconds: 1.0, size_bytes: 2, duration_seconds: 3.0 },
         );
         metrics.certificate_expiry("db", "core", 4.0);
+        let (kind, outcome) = (OperationKind::Compact, Outcome::Error);
+        let figures = OperationFigures { kind, outcome, finished_at_seconds: 5.0, duration_seconds: 6.0 };
+        metrics.operation_ended("db", "core", figures);
         assert!(metrics.text().unwrap().contains("cluster=\"core\""));
         metrics.forget("db", "core", &["Ready"], &["Roll"]);
         assert_eq!(metrics.text().unwrap(), at_rest);
@@ -399,6 +519,26 @@ mod tests {
         assert!(leads());
         tokio::time::advance(Duration::from_secs(10)).await;
         assert!(!leads());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_depth_of_queues_counts_what_is_due_in_all_namespaces() {
+        let metrics = Metrics::new();
+        let name = |name: &str| ("db".to_owned(), name.to_owned());
+        let queues: [Arc<Queue>; 2] = Default::default();
+        for queue in &queues {
+            metrics.queue("EtcdCluster", Arc::clone(queue));
+            queue.ask(name("changed"));
+            queue.done(name("at-rest"), Some(Duration::from_secs(60)));
+        }
+        let is = |depth: u8| {
+            metrics.text().unwrap().contains(&format!("queue_depth{{kind=\"EtcdCluster\"}} {depth}\n"))
+        };
+        assert!(is(0));
+        tokio::time::advance(Duration::from_secs(1)).await;
+        assert!(is(2), "what is looked at later is not due");
+        queues[0].next().await;
+        assert!(is(1), "what has its pass does not wait");
     }
 
     #[test]

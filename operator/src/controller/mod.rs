@@ -100,6 +100,7 @@ async fn control<C: Controller>(
     stop: CancellationToken,
 ) {
     let newest: Arc<Newest<C::Object>> = Arc::default();
+    ctx.metrics.queue(C::KIND, Arc::clone(&queue));
     let mut passes = FuturesUnordered::new();
     loop {
         tokio::select! {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crds::conditions::whole_seconds;
-use crds::operation::{EtcdOperationStatus, OperationKind};
+use crds::operation::{EtcdOperationStatus, OperationKind, OperationPhase};
 use crds::{EtcdCluster, EtcdOperation};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -29,6 +29,7 @@ use super::report::News;
 use super::write::Seen;
 use crate::etcd::Refusal;
 use crate::limits;
+use crate::metrics::{OperationFigures, Outcome};
 
 /// The controller of operations.
 pub struct Operations;
@@ -98,7 +99,13 @@ impl Controller for Operations {
         Some(News { status: plan.status.clone(), events: std::mem::take(&mut plan.events) })
     }
 
-    fn measure(_: &Context, _: &EtcdOperation, _: &OperationPlan) {}
+    fn measure(ctx: &Context, operation: &EtcdOperation, _: &OperationPlan) {
+        let (namespace, name) = (operation.namespace().unwrap_or_default(), &operation.spec.cluster_ref.name);
+        let cluster = Caches::get(&ctx.caches.clusters, &namespace, name);
+        if let Some(figures) = cluster.and_then(|cluster| figures(operation, &cluster)) {
+            ctx.metrics.operation_ended(&namespace, name, figures);
+        }
+    }
 
     async fn carry_out(
         ctx: &Context,
@@ -116,6 +123,25 @@ impl Controller for Operations {
         }
         Ok(done)
     }
+}
+
+/// The figures of an operation that has ended. One that ended before the cluster was made was of a former cluster of the name.
+fn figures(operation: &EtcdOperation, cluster: &EtcdCluster) -> Option<OperationFigures> {
+    let status = operation.status.as_ref()?;
+    let outcome = match status.phase? {
+        OperationPhase::Succeeded => Outcome::Success,
+        OperationPhase::Failed => Outcome::Error,
+        OperationPhase::Scheduled | OperationPhase::Pending | OperationPhase::Running => return None,
+    };
+    let ended = status.completed_at.as_ref()?.0;
+    let began = status.started_at.as_ref().map_or(ended, |at| at.0);
+    let is_its_own = cluster.creation_timestamp().is_none_or(|made| made.0 <= ended);
+    is_its_own.then(|| OperationFigures {
+        kind: operation.spec.type_,
+        outcome,
+        finished_at_seconds: ended.as_second() as f64,
+        duration_seconds: ended.duration_since(began).as_secs_f64(),
+    })
 }
 
 /// Takes the step; returns the status if it has to remember it.

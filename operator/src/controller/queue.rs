@@ -64,6 +64,12 @@ impl Queue {
         }
     }
 
+    /// How many objects are due and wait for their pass.
+    pub fn depth(&self) -> usize {
+        let now = Instant::now();
+        self.lock().order.iter().take_while(|(due, _)| *due <= now).count()
+    }
+
     /// All objects that wait.
     #[cfg(test)]
     pub fn asked(&self) -> BTreeSet<Name> {

@@ -63,3 +63,39 @@ async fn an_operation_writes_nothing_while_it_waits_for_its_schedule() {
     assert_eq!(world.api.take_writes(), ["PATCH etcdoperations/once/status"]);
     assert_eq!(world.api.get(OPERATION).unwrap()["status"]["phase"], "Scheduled");
 }
+
+#[tokio::test]
+async fn the_last_operation_of_a_cluster_is_measured_by_its_status() {
+    let world = World::new(true).await;
+    let version = "kvnode.io/v1alpha1";
+    let made = json!({"uid": "core-uid", "creationTimestamp": "1970-01-01T00:10:00Z"});
+    world
+        .api
+        .put(CLUSTER, json!({"apiVersion": version, "kind": "EtcdCluster", "metadata": made, "spec": {}}));
+    world.seen(&world.ctx.caches.clusters, CLUSTER).await;
+    for (phase, began, ended) in [
+        ("Succeeded", "00:19:18", "00:20:00"),
+        ("Succeeded", "00:11:00", "00:12:00"),
+        // This one was of a former cluster of the name.
+        ("Failed", "00:01:00", "00:02:00"),
+    ] {
+        let at = |time: &str| format!("1970-01-01T{time}Z");
+        let status = json!({"phase": phase, "startedAt": at(began), "completedAt": at(ended)});
+        let spec = json!({"clusterRef": {"name": "core"}, "type": "Restart"});
+        let kind = "EtcdOperation";
+        world.api.put(
+            OPERATION,
+            json!({"apiVersion": version, "kind": kind, "metadata": {}, "spec": spec, "status": status}),
+        );
+        let operation = serde_json::from_value(world.api.get(OPERATION).unwrap()).unwrap();
+        pass::<Operations>(&world.ctx, &Newest::default(), Arc::new(operation)).await.unwrap();
+    }
+    let text = world.ctx.metrics.text().unwrap();
+    let shown: Vec<_> =
+        text.lines().filter_map(|line| line.strip_prefix("kvnode_operator_last_operation_")).collect();
+    let labels = r#"{namespace="db",cluster="core",type="Restart",result="success"}"#;
+    assert_eq!(
+        shown,
+        [format!("timestamp_seconds{labels} 1200.0"), format!("duration_seconds{labels} 42.0")]
+    );
+}
