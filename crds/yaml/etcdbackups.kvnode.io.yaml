@@ -23,21 +23,24 @@ spec:
     - jsonPath: .status.phase
       name: Phase
       type: string
-    - jsonPath: .status.hash
-      name: Hash
-      type: string
-    - jsonPath: .status.revision
-      name: Revision
-      type: integer
-    - jsonPath: .status.totalKeys
-      name: Total-Keys
-      type: integer
     - jsonPath: .status.totalSize
       name: Total-Size
       type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .status.hash
+      name: Hash
+      priority: 1
+      type: string
+    - jsonPath: .status.revision
+      name: Revision
+      priority: 1
+      type: integer
+    - jsonPath: .status.totalKeys
+      name: Total-Keys
+      priority: 1
+      type: integer
     - jsonPath: .status.location
       name: Location
       priority: 1

@@ -47,6 +47,27 @@ fn every_kind_has_status_short_name_and_category() {
 }
 
 #[test]
+fn the_table_of_scheduled_backups_fits_into_80_columns() {
+    let crd = crds::all().into_iter().find(|crd| crd.spec.names.kind == "EtcdBackup").unwrap();
+    let columns = crd.spec.versions[0].additional_printer_columns.clone().unwrap();
+    let width = |title: &str| {
+        let value = match title {
+            "Cluster" => "production",
+            "Phase" => "Succeeded",
+            "Total-Size" => "120 MB",
+            "Age" => "3h59m",
+            other => panic!("name a long value of the column {other}"),
+        };
+        // kubectl leaves three spaces between columns.
+        3 + title.len().max(value.len())
+    };
+    let shown = columns.iter().filter(|column| column.priority.unwrap_or(0) == 0);
+    let width =
+        "production-nightly-2611230300".len() + shown.map(|column| width(&column.name)).sum::<usize>();
+    assert!(width <= 80, "{width} columns");
+}
+
+#[test]
 fn an_object_that_no_operator_has_looked_at_says_so() {
     for crd in crds::all() {
         let schema = serde_json::to_value(crd.spec.versions[0].schema.as_ref().unwrap()).unwrap();
