@@ -30,8 +30,8 @@ use crate::reading::Reading;
 use crate::recovery;
 use crate::report::{self, Told};
 use crate::resources::{
-    StatefulSetInput, client_service, metrics_service, network_policy, peer_service, pod_disruption_budget,
-    requested_certificates, restore_job, seed_claim, stateful_set,
+    StatefulSetInput, client_service, label_version, metrics_service, network_policy, peer_service,
+    pod_disruption_budget, requested_certificates, restore_job, seed_claim, stateful_set,
 };
 use crate::rollout;
 use crate::validate::{Mode, ValidatedCluster, planned};
@@ -91,6 +91,7 @@ pub fn plan_cluster_given(
     let report = report::cluster(&told);
     let backup = unsaved.and_then(|unsaved| unsaved.to_make(&facts));
     let objects = active.then(|| objects(&facts, &stage, certificates, set, backup)).flatten();
+    let objects = objects.map(|objects| with_version(objects, &members.image()));
     let recheck = recheck(&facts, objects.as_ref(), action.as_ref(), waiting.as_ref());
     Plan { objects, action, waiting, report, recheck }
 }
@@ -323,6 +324,20 @@ fn objects(
             .flatten(),
         outdated_members: membership::outdated_members(facts),
     })
+}
+
+/// Tells the version of the members on the objects that are kept as planned. On one that is written seldom or once, such as a
+/// Secret or a claim, the label would not stay true.
+fn with_version(mut objects: Objects, image: &str) -> Objects {
+    let services = [&mut objects.peer_service, &mut objects.client_service, &mut objects.metrics_service];
+    let all = (services.into_iter().map(|service| &mut service.metadata))
+        .chain(objects.pod_disruption_budget.iter_mut().map(|budget| &mut budget.metadata))
+        .chain(objects.network_policy.iter_mut().map(|policy| &mut policy.metadata))
+        .chain(objects.requested.iter_mut().map(|certificate| &mut certificate.metadata));
+    for metadata in all {
+        label_version(metadata, image);
+    }
+    objects
 }
 
 /// What cert-manager is asked for, if it can be asked at all.

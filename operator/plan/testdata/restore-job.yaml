@@ -9,6 +9,7 @@ metadata:
     app.kubernetes.io/managed-by: kvnode-operator
     app.kubernetes.io/name: kvnode
     app.kubernetes.io/part-of: kvnode
+    app.kubernetes.io/version: test
     kvnode.io/cluster: core
   name: core-restore
   namespace: db

@@ -17,6 +17,10 @@ const LABELS_HEAD: &str = "\
 Generated: `UPDATE_DOCS=1 cargo test -p operator artifacts`. Objects of a cluster also have the labels that Kubernetes recommends, so
 `kubectl get pods -l kvnode.io/cluster=core,app.kubernetes.io/component=member` lists the members of `core`.
 
+`app.kubernetes.io/version` is the tag of the members' image on the StatefulSet, the Services, the disruption budget, the network policy
+and requests to cert-manager, and the tag of the operator's image on Jobs. Pods lack it, so that no member is restarted for a label. Secrets,
+volume claims, the identity record and objects of our own kinds lack it, too: they last through many versions.
+
 ## For you to set
 
 | annotation | of an | what it does |

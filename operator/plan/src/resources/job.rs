@@ -20,7 +20,7 @@ use serde_json::{Map, Value};
 use super::statefulset::{Access, mount};
 use super::store::StoreAccess;
 use super::template::digest;
-use super::{NotAPod, container_security, overlay, pod_security, pull_secrets};
+use super::{NotAPod, container_security, label_version, overlay, pod_security, pull_secrets};
 use crate::observed::Settings;
 use crate::validate::quantity_bytes;
 
@@ -119,6 +119,7 @@ pub(super) fn job(settings: &Settings, work: Work, templates: &[PodTemplatePatch
     }
     let hash = (TEMPLATE_HASH_ANNOTATION.to_owned(), digest(&template));
     metadata.annotations.get_or_insert_default().extend([hash]);
+    label_version(&mut metadata, &settings.operator_image);
     Ok(Job {
         metadata,
         spec: Some(JobSpec {
@@ -144,7 +145,8 @@ fn resources() -> ResourceRequirements {
 
 /// Room for so many copies of a database that lives on volumes of the size `storage`.
 pub(super) fn add_scratch(access: &mut StoreAccess, storage: &str, copies: u64) {
-    let bytes = quantity_bytes(storage).map(|bytes| bytes.saturating_mul(copies).saturating_add(SCRATCH_SLACK_BYTES));
+    let bytes =
+        quantity_bytes(storage).map(|bytes| bytes.saturating_mul(copies).saturating_add(SCRATCH_SLACK_BYTES));
     access.volumes.push(Volume {
         name: "scratch".to_owned(),
         empty_dir: Some(EmptyDirVolumeSource {

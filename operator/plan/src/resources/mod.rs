@@ -91,6 +91,21 @@ pub fn labels_without_owner(cluster: &str, component: Component) -> BTreeMap<Str
     ])
 }
 
+/// Gives an object the tag of `image` as `app.kubernetes.io/version`, if the image has one that can be a label. It is not for
+/// templates of pods, which would have to be made anew for it.
+pub(crate) fn label_version(metadata: &mut ObjectMeta, image: &str) {
+    let name = image.split_once('@').map_or(image, |(name, _digest)| name);
+    let Some((_, tag)) = name.rsplit_once(':') else { return };
+    let is_end = |c: char| c.is_ascii_alphanumeric();
+    let is_inner = |c: char| is_end(c) || matches!(c, '-' | '_' | '.');
+    if tag.starts_with(is_end) && tag.ends_with(is_end) && tag.chars().all(is_inner) && tag.len() <= 63 {
+        metadata
+            .labels
+            .get_or_insert_default()
+            .insert("app.kubernetes.io/version".to_owned(), tag.to_owned());
+    }
+}
+
 /// The labels that select a cluster's members and nothing else.
 pub fn member_selector(names: &ClusterNames) -> BTreeMap<String, String> {
     texts([

@@ -26,8 +26,8 @@ use super::memory;
 use super::overlay::decorate;
 use super::template::MemberTemplate;
 use super::{
-    Component, container_security, labels, labels_without_owner, member_selector, metadata, overlay,
-    pod_security, pull_secrets, selector, texts,
+    Component, container_security, label_version, labels, labels_without_owner, member_selector, metadata,
+    overlay, pod_security, pull_secrets, selector, texts,
 };
 use crate::limits;
 use crate::observed::StatefulSetView;
@@ -73,10 +73,7 @@ pub fn stateful_set(cluster: &ValidatedCluster, input: &StatefulSetInput<'_>) ->
     annotations.insert(MEMBERS_ANNOTATION.to_owned(), input.may_hold_data.to_string());
     let mut metadata = metadata(cluster, cluster.names.stateful_set(), Component::Member);
     metadata.annotations = remember;
-    // Not on pods, which would have to be made anew for it.
-    if let Some(version) = input.members.version() {
-        metadata.labels.get_or_insert_default().insert("app.kubernetes.io/version".to_owned(), version);
-    }
+    label_version(&mut metadata, &input.members.image());
     StatefulSet {
         metadata,
         spec: Some(StatefulSetSpec {

@@ -79,16 +79,6 @@ impl MemberTemplate {
         image(&self.template)
     }
 
-    /// Version of the members: the tag of their image, if it has one that can be a label.
-    pub fn version(&self) -> Option<String> {
-        let image = self.image();
-        let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
-        let is_end = |c: char| c.is_ascii_alphanumeric();
-        let is_inner = |c: char| is_end(c) || matches!(c, '-' | '_' | '.');
-        let is_label = tag.starts_with(is_end) && tag.ends_with(is_end) && tag.chars().all(is_inner);
-        (is_label && tag.len() <= 63).then(|| tag.to_owned())
-    }
-
     /// The hash by which an outdated pod is told.
     pub fn hash(&self) -> &str {
         let annotations = self.template.metadata.as_ref().and_then(|metadata| metadata.annotations.as_ref());

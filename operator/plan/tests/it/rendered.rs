@@ -240,6 +240,20 @@ fn the_version_of_the_members_is_a_label_of_their_set_and_of_no_pod() {
 }
 
 #[test]
+fn what_serves_the_members_has_their_version_and_selects_none() {
+    let mut world = World::new(spec(3));
+    world.cluster.spec.image = Some("kvnode:0.2.0".to_owned());
+    let objects = plan(&world.observe()).objects.unwrap();
+    let services = [objects.peer_service, objects.client_service, objects.metrics_service];
+    let others =
+        [serde_json::json!(objects.pod_disruption_budget), serde_json::json!(objects.network_policy)];
+    for object in services.map(|service| serde_json::json!(service)).into_iter().chain(others) {
+        assert_eq!(object["metadata"]["labels"]["app.kubernetes.io/version"], "0.2.0", "{object}");
+        assert!(!object["spec"].to_string().contains("app.kubernetes.io/version"), "{object}");
+    }
+}
+
+#[test]
 fn the_template_hash_follows_what_pods_are_made_from_and_nothing_else() {
     let hash = |change: &dyn Fn(&mut World)| {
         let mut world = World::new(spec(3));
