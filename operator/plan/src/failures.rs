@@ -10,6 +10,10 @@ use jiff::Timestamp;
 use crate::action::Action;
 use crate::limits;
 
+/// How a message ends that tells of a failed pass. It names no time: the status would change with each attempt, and each change
+/// begins another pass at once.
+pub const RETRIED: &str = "it is tried again at growing intervals of up to a minute";
+
 /// What was attempted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Attempt {

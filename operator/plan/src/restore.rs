@@ -41,7 +41,8 @@ pub(crate) fn step(facts: &Facts<'_>, record: &IdentityRecord, expect: Expect) -
         }
         (Some(_), None) => match source(facts) {
             Ok(from) => {
-                let waiting = Waiting::Restore { job: facts.names().restore_job(), failure: None };
+                let waiting =
+                    Waiting::Restore { job: facts.names().restore_job(), failure: None, again: None };
                 (Stage::Restoring { job: Some(Box::new(from)) }, Step::Wait(waiting))
             }
             Err(waiting) => (Stage::Restoring { job: None }, Step::Wait(waiting)),
@@ -111,7 +112,9 @@ fn with_job(
                 (true, Ok(_)) => restoring(Step::Act(delete())),
                 (true, Err(waiting)) => restoring(Step::Wait(waiting)),
                 (false, _) => {
-                    restoring(Step::Wait(Waiting::Restore { job: name, failure: Some(job.error()) }))
+                    let second = job.ended_at.map(|at| at.as_second() + limits::RESTORE_RETRY_SECONDS);
+                    let again = second.and_then(|second| Timestamp::from_second(second).ok());
+                    restoring(Step::Wait(Waiting::Restore { job: name, failure: Some(job.error()), again }))
                 }
             }
         }
@@ -146,7 +149,7 @@ fn running(job: &JobView, now: Timestamp) -> Waiting {
         },
         Some(PodTrouble::Failing { .. }) | None => {
             let failure = if job.failures > 0 { job.said.clone() } else { None };
-            Waiting::Restore { job: job.name.clone(), failure }
+            Waiting::Restore { job: job.name.clone(), failure, again: None }
         }
     }
 }

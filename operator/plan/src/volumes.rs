@@ -68,7 +68,9 @@ pub fn failure(facts: &Facts<'_>) -> Option<(Reason, String)> {
         return Some((Reason::VolumesFixed, message));
     }
     let refused = lacking(facts).find_map(|(.., refused)| refused);
-    let refused = refused.map(|failed| format!("could not {}: {}", failed.attempted, failed.error));
+    let refused = refused.map(|Failure { attempted, error, .. }| {
+        format!("could not {attempted}: {error}; it is tried again about every {RETRY_SECONDS} s")
+    });
     let failed = || {
         let wanted = Wanted::of(facts);
         unfinished(facts, wanted.bytes).find_map(|volume| match &volume.resize {

@@ -4,6 +4,7 @@ use std::fmt;
 
 use crds::Reason;
 use crds::bootstrap::JoinUntil;
+use jiff::Timestamp;
 
 use crate::observed::Resize;
 use crate::version::Version;
@@ -86,8 +87,9 @@ pub enum Waiting {
     },
     /// A certificate is missing or no good.
     Certificates { message: String, reason: Reason },
-    /// The restore Job runs. `failure` is that of an attempt before, if there was one.
-    Restore { job: String, failure: Option<String> },
+    /// The restore Job runs. `failure` is that of an attempt before, if there was one. `again` is when a Job that
+    /// has given up is made anew.
+    Restore { job: String, failure: Option<String>, again: Option<Timestamp> },
     /// A backup has to succeed first, by this schedule. `failure` says why it did not.
     Backup { risk: Risk, backup: String, schedule: String, failure: Option<String> },
     /// The backup to restore from is not there or not ready.
@@ -257,9 +259,12 @@ impl Waiting {
             Self::User { user } => {
                 write!(f, "waiting for EtcdUser {user} to be ready before authentication is switched on")
             }
-            Self::Restore { job, failure: None } => write!(f, "waiting for Job {job} to restore the backup"),
-            Self::Restore { job, failure: Some(failure) } => {
-                write!(f, "Job {job} could not restore the backup: {failure}; it is tried again")
+            Self::Restore { job, failure: None, .. } => {
+                write!(f, "waiting for Job {job} to restore the backup")
+            }
+            Self::Restore { job, failure: Some(failure), again } => {
+                let when = again.map(|at| format!(" after {at}")).unwrap_or_default();
+                write!(f, "Job {job} could not restore the backup: {failure}; it is tried again{when}")
             }
             Self::Backup { risk, backup, schedule, failure } => {
                 fmt_backup(f, *risk, backup, schedule, failure.as_deref())

@@ -16,6 +16,7 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::{BackupPlan, BackupResult, FinalizerChange, JobRef, ObservedBackup};
+use crate::failures::RETRIED;
 use crate::limits;
 use crate::observed::{JobActivity, JobOutcome, JobView, PodTrouble, has_finalizer};
 use crate::report::{Note, NoteKind, Related};
@@ -176,7 +177,7 @@ fn make(observed: &ObservedBackup, mut job: Job, plan: &mut BackupPlan) -> Outco
     }
     plan.job = Some(job);
     match &observed.refusal {
-        Some(refusal) => Outcome::pending(Reason::ActionFailed, format!("{refusal}; it is tried again")),
+        Some(refusal) => Outcome::pending(Reason::ActionFailed, format!("{refusal}; {RETRIED}")),
         None => Outcome { phase: BackupPhase::Running, reason: Reason::Running, message },
     }
 }

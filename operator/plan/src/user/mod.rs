@@ -27,6 +27,7 @@ pub use layout::{Credentials, Login, secret_names};
 pub use rights::{Grant, Rights, role_name, role_names, user_names};
 
 use crate::backup::{FinalizerChange, not_serving};
+use crate::failures::RETRIED;
 use crate::limits;
 use crate::observed::has_finalizer;
 use crate::reading::Reading;
@@ -255,7 +256,7 @@ fn act(observed: &ObservedUser, plan: &mut UserPlan, action: UserAction) -> Outc
     plan.action = Some(action);
     match &observed.refusal {
         Some(refusal) => {
-            Outcome::no(Reason::ActionFailed, format!("could not {message}: {refusal}; it is tried again"))
+            Outcome::no(Reason::ActionFailed, format!("could not {message}: {refusal}; {RETRIED}"))
         }
         None => Outcome::no(Reason::UserChanging, message),
     }
