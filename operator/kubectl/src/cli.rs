@@ -145,6 +145,9 @@ pub struct StatusArgs {
     /// Look again every two seconds until the command is interrupted.
     #[arg(short, long)]
     pub watch: bool,
+    /// Seconds after which a look is given up. A member that does not answer takes three of them.
+    #[arg(long = "timeout", value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    pub timeout_seconds: u64,
 }
 
 /// Flags of `explain` and `plan`.

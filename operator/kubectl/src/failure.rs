@@ -23,6 +23,11 @@ pub enum Failure {
     /// The API server refuses, or does not answer.
     #[error("could not {attempted}: {}", words(.source))]
     Kubernetes { attempted: String, source: Box<kube::Error> },
+    /// A look took longer than it may.
+    #[error(
+        "the API server has not told everything within {seconds} s; check the connection to it, or raise --timeout"
+    )]
+    TimedOut { seconds: u64 },
     /// This machine refuses.
     #[error("could not {attempted}: {source}")]
     Local { attempted: String, source: io::Error },

@@ -8,6 +8,7 @@ use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::{Pod, Secret};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::ListParams;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config, Resource, ResourceExt};
@@ -15,9 +16,10 @@ use operator_plan::pki::{CA_CRT, TLS_CRT, TLS_KEY};
 use serde::de::DeserializeOwned;
 
 use crate::cli::Reach;
-use crate::failure::Failure;
+use crate::failure::{Failure, words};
 use crate::member;
 use crate::view::Seen;
+use crate::view::budget::Budget;
 use crate::view::figures::Figures;
 
 /// A client, and the namespace that commands are about.
@@ -164,12 +166,21 @@ impl Kubernetes {
         let mut seen =
             Seen { pods, schedules, backups, operations, users, ..Seen::alone(cluster, Timestamp::now()) };
         seen.keep_its_own();
-        let answers = self.ask_members(&seen, "/metrics").await;
+        let (budget, answers) = tokio::join!(self.budget(&seen.cluster), self.ask_members(&seen, "/metrics"));
+        seen.budget = budget;
         let figures = |(name, text): (String, Result<String, String>)| {
             (name, text.map(|text| Figures::of_metrics(&text)))
         };
         seen.figures = answers.into_iter().map(figures).collect();
         Ok(seen)
+    }
+
+    /// The disruption budget of a cluster. A user who may not read it is shown all the rest.
+    async fn budget(&self, cluster: &EtcdCluster) -> Option<Budget> {
+        match self.api::<PodDisruptionBudget>().get_opt(&cluster.names().pod_disruption_budget()).await {
+            Ok(budget) => budget.as_ref().map(Budget::of),
+            Err(error) => Some(Budget::Unknown { error: words(&error) }),
+        }
     }
 
     /// What the members whose containers run answer to a request for this path.

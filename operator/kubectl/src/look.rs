@@ -1,6 +1,7 @@
 //! The commands that only look: `status`, `members`, `explain` and `plan`.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use crds::EtcdCluster;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -18,18 +19,24 @@ use crate::view::{Seen, show_clusters, show_explanation, show_members, show_plan
 /// Shows clusters, or one of them with its members.
 pub async fn status(kubernetes: &Kubernetes, args: &StatusArgs) -> Result<ExitCode, Failure> {
     if !args.watch {
-        let (text, code) = look(kubernetes, &args.targets).await?;
+        let (text, code) = look_in_time(kubernetes, args).await?;
         say(&text);
         return Ok(code);
     }
     loop {
         // What is watched may be the very thing that keeps the API server from answering.
-        match look(kubernetes, &args.targets).await {
+        match look_in_time(kubernetes, args).await {
             Ok((text, _)) => say_anew(&text),
             Err(failure) => say_anew(&format!("{failure}\n")),
         }
         tokio::time::sleep(limits::WATCH_INTERVAL).await;
     }
+}
+
+async fn look_in_time(kubernetes: &Kubernetes, args: &StatusArgs) -> Result<(String, ExitCode), Failure> {
+    let seconds = args.timeout_seconds;
+    let looked = tokio::time::timeout(Duration::from_secs(seconds), look(kubernetes, &args.targets)).await;
+    looked.unwrap_or(Err(Failure::TimedOut { seconds }))
 }
 
 async fn look(kubernetes: &Kubernetes, targets: &Targets) -> Result<(String, ExitCode), Failure> {

@@ -11,7 +11,7 @@ use plan::Plan;
 use status::Status;
 
 pub use operator_view::{
-    Namespaces, Seen, Width, evidence, explain, figures, members, plan, status, table, task,
+    Namespaces, Seen, Width, budget, evidence, explain, figures, members, plan, status, table, task,
 };
 
 /// The screen of one cluster.

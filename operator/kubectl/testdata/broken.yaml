@@ -29,3 +29,8 @@ items:
     - {name: core-0, id: 8e9e05c52164694d, role: Unknown, learner: false, healthy: "False", version: 3.7.0}
     - {name: core-1, id: 91bc3c398fb3c146, role: Unknown, learner: false, healthy: Unknown, version: 3.7.0}
     - {name: core-2, id: fd422379fda50e48, role: Unknown, learner: false, healthy: Unknown, version: 3.7.0}
+# Its status is about a former spec.
+- apiVersion: policy/v1
+  kind: PodDisruptionBudget
+  metadata: {name: core, namespace: db, generation: 2}
+  status: {observedGeneration: 1, disruptionsAllowed: 1, currentHealthy: 3, desiredHealthy: 2, expectedPods: 3}

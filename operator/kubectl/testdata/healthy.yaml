@@ -37,6 +37,10 @@ items:
     - {name: core-0, id: 8e9e05c52164694d, role: Follower, learner: false, healthy: "True", version: 3.7.0}
     - {name: core-1, id: 91bc3c398fb3c146, role: Leader, learner: false, healthy: "True", version: 3.7.0}
     - {name: core-2, id: fd422379fda50e48, role: Follower, learner: false, healthy: "True", version: 3.7.0}
+- apiVersion: policy/v1
+  kind: PodDisruptionBudget
+  metadata: {name: core, namespace: db, generation: 1}
+  status: {observedGeneration: 1, disruptionsAllowed: 1, currentHealthy: 3, desiredHealthy: 2, expectedPods: 3}
 - apiVersion: v1
   kind: Pod
   metadata: {name: core-0, namespace: db}

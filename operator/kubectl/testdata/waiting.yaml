@@ -63,3 +63,7 @@ items:
   text: |
     etcd_server_proposals_committed_total 204870
     etcd_server_proposals_applied_total 201000
+- apiVersion: policy/v1
+  kind: PodDisruptionBudget
+  metadata: {name: core, namespace: db, generation: 2}
+  status: {observedGeneration: 2, disruptionsAllowed: 0, currentHealthy: 3, desiredHealthy: 3, expectedPods: 5}

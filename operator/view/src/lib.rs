@@ -12,8 +12,10 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 
+use budget::Budget;
 use figures::Figures;
 
+pub mod budget;
 pub mod evidence;
 pub mod explain;
 pub mod figures;
@@ -34,6 +36,8 @@ pub struct Seen {
     pub backups: Vec<EtcdBackup>,
     pub operations: Vec<EtcdOperation>,
     pub users: Vec<EtcdUser>,
+    /// Its disruption budget, if it has one and that was asked for.
+    pub budget: Option<Budget>,
     /// What its members say of themselves, by name, or why one says nothing. A member that was not asked has no entry.
     pub figures: BTreeMap<String, Result<Figures, String>>,
 }
@@ -49,6 +53,7 @@ impl Seen {
             backups: Vec::new(),
             operations: Vec::new(),
             users: Vec::new(),
+            budget: None,
             figures: BTreeMap::new(),
         }
     }

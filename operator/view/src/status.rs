@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 use serde::Serialize;
 
+use super::budget::Budget;
 use super::members::{self, Member, members};
 use super::table::{BAD, BUSY, Cell, GOOD, age, columns, titles};
 use super::task::{Task, under_way};
@@ -74,6 +75,9 @@ pub struct Status {
     pub last_backup: Option<Timestamp>,
     /// When the next backup is due.
     pub next_backup: Option<Timestamp>,
+    /// Absent if there is none, and in a list of clusters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disruption_budget: Option<Budget>,
     /// Backups, operations and users that are not done.
     pub tasks: Vec<Task>,
     pub members: Vec<Member>,
@@ -101,6 +105,7 @@ impl Status {
             certificates_expire: status.certificates_expire,
             last_backup: status.last_backup_time.map(|time| time.0),
             next_backup: next.map(|time| time.0).min(),
+            disruption_budget: seen.budget.clone(),
             tasks: under_way(seen),
             members: members(seen),
         }
@@ -116,8 +121,10 @@ impl Status {
         if self.health != Health::Ready {
             head.push(line("Why", self.why()));
         }
+        let budget = self.disruption_budget.as_ref().map_or_else(|| "no budget".to_owned(), Budget::text);
         head.extend([
             line("Members", Cell::new(format!("{} ready", self.ready.as_deref().unwrap_or("none")))),
+            line("Disruptions", Cell::new(budget)),
             line("Version", Cell::maybe(self.version.clone())),
             line("Endpoint", Cell::maybe(self.endpoint.clone())),
             line("Certificates", Cell::new(self.certificates())),

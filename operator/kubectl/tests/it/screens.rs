@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Parser;
 use jiff::Timestamp;
 use kubectl_kvnode::cli::{Cli, ClusterCommand, Command};
+use kubectl_kvnode::view::budget::Budget;
 use kubectl_kvnode::view::figures::Figures;
 use kubectl_kvnode::view::{
     Seen, evidence, show_clusters, show_explanation, show_members, show_plan, show_status,
@@ -45,6 +46,7 @@ fn seen(case: &str) -> Seen {
         backups: of_kind(items, "EtcdBackup"),
         operations: of_kind(items, "EtcdOperation"),
         users: of_kind(items, "EtcdUser"),
+        budget: of_kind(items, "PodDisruptionBudget").first().map(Budget::of),
         figures: metrics.collect(),
         ..Seen::alone(of_kind(items, "EtcdCluster").remove(0), now)
     };
