@@ -3,17 +3,24 @@
 
 use std::env;
 
-use opentelemetry::trace::TracerProvider as _;
+use opentelemetry::trace::{TraceContextExt as _, TraceId, TracerProvider as _};
 use opentelemetry_otlp::{ExporterBuildError, OTEL_EXPORTER_OTLP_ENDPOINT, SpanExporter};
 use opentelemetry_sdk::Resource;
-use opentelemetry_sdk::trace::SdkTracerProvider;
-use tracing::Subscriber;
+use opentelemetry_sdk::trace::{IdGenerator as _, RandomIdGenerator, SdkTracerProvider};
 use tracing::level_filters::LevelFilter;
+use tracing::{Span, Subscriber};
+use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 use tracing_subscriber::Layer;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::registry::LookupSpan;
 
 use crate::limits;
+
+/// The ID by which log lines name a span: that of its trace, or a random one of the same form if there are no traces.
+pub fn id(span: &Span) -> TraceId {
+    let traced = span.context().span().span_context().trace_id();
+    if traced == TraceId::INVALID { RandomIdGenerator::default().new_trace_id() } else { traced }
+}
 
 /// Sends spans until the process ends.
 pub struct Traces(SdkTracerProvider);
@@ -46,5 +53,24 @@ impl Traces {
         if let Err(error) = self.0.shutdown_with_timeout(limits::SHUTDOWN_GRACE) {
             tracing::warn!(%error, "the last traces may not have reached their collector");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing_subscriber::Registry;
+    use tracing_subscriber::layer::SubscriberExt;
+
+    use super::*;
+
+    #[test]
+    fn a_span_that_is_traced_is_named_by_its_trace() {
+        let traces = Traces(SdkTracerProvider::builder().build());
+        tracing::subscriber::with_default(Registry::default().with(Some(traces.layer())), || {
+            let pass = tracing::info_span!("pass");
+            let step = pass.in_scope(|| tracing::info_span!("step"));
+            assert_eq!(id(&pass), id(&step));
+            assert_ne!(id(&pass), id(&tracing::info_span!("pass")));
+        });
     }
 }

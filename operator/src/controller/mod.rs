@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
-use crate::limits;
+use crate::{limits, traces};
 
 pub mod accepted;
 pub mod backoff;
@@ -136,7 +136,8 @@ async fn timed<C: Controller>(
 ) -> (Name, Duration) {
     let name = name_of(object.as_ref());
     let key = key(C::KIND, &name);
-    let span = tracing::info_span!("pass", object = key);
+    let span = tracing::info_span!("pass", object = key, id = tracing::field::Empty);
+    span.record("id", tracing::field::display(traces::id(&span)));
     let began = Instant::now();
     ctx.metrics.pass_began(C::KIND);
     let done = async {
@@ -147,11 +148,12 @@ async fn timed<C: Controller>(
         // Boxed, or each of the three wrappers below has a copy of it on the stack.
         Box::pin(pass::<C>(&ctx, &newest, object)).await
     };
-    let done = tokio::time::timeout(limits::PASS_DEADLINE, done.instrument(span));
+    let done = tokio::time::timeout(limits::PASS_DEADLINE, done.instrument(span.clone()));
     let done = ctx.writer.while_leading(done).await;
     ctx.metrics.pass_ended(C::KIND);
     // An API server that is too slow to renew the lease is asked for nothing else meanwhile.
     let Ok(done) = done else { return (name, limits::PASS_RETRY) };
+    let _in_pass = span.enter();
     let again = match done.unwrap_or(Err(PassError::Deadline(limits::PASS_DEADLINE))) {
         Ok(again) => {
             ctx.metrics.pass_done(C::KIND, began.elapsed());

@@ -45,6 +45,7 @@ mod hibernation;
 mod joined;
 mod kept;
 mod lease;
+mod logs;
 mod many;
 mod namespace;
 mod nodes;
