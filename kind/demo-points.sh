@@ -207,7 +207,7 @@ point_backup() {
   say "downloading $location from the S3 server"
   "$KIND_DIR/s3/get.sh" "$DEMO_CONTEXT" "$DEMO_NAMESPACE" "${location#s3://}" "$file"
   show etcdutl snapshot status -w table "$file"
-  show k get etcdbackup "$BACKUP"
+  show k get etcdbackup "$BACKUP" -o wide
   row=$(k get etcdbackup "$BACKUP" -o json | jq -r '.status | "\(.hash) \(.revision) \(.totalKeys) \(.totalSize)"')
   [ "$(etcdutl_row "$file")" = "$row" ] || die "etcdutl reads '$(etcdutl_row "$file")' where EtcdBackup $BACKUP shows '$row'"
   say "HASH, REVISION, TOTAL KEYS and TOTAL SIZE agree: $row"
