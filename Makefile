@@ -29,7 +29,7 @@ mutants: ## Plants bugs in kvnode one by one, each of which the simulation has t
 fuzz: ## Feeds bad bytes to all that a member reads, each for a while (MINUTES=60, ONLY=log: those with this word).
 	@kind/fuzz.sh
 
-clients: ## Runs the tests with clients that others wrote: Go, Python, JavaScript, Java and Rust.
+clients: ## Runs the tests with what others wrote: clients in Go, Python, JavaScript, Java and Rust, Patroni and CoreDNS.
 	@kind/clients.sh
 
 conformance: ## Runs etcd's own test suites against kvnode, and Kubernetes' own tests of what it keeps in etcd.

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# Runs the tests of e2e/clients, in which clients that others wrote use a server: for each language named (all without
-# one), kvnode processes of its own on loopback, whose addresses the tests find in the environment:
+# Runs the tests of e2e/clients, in which clients and programs that others wrote use a server: for each suite named (all
+# without one), kvnode processes of its own on loopback, whose addresses the tests find in the environment:
 #   CLIENTS_PLAIN    http URL of a single member
 #   CLIENTS_TLS      https URL of a single member that demands client certificates
 #   CLIENTS_AUTH     https URL of a single member with users: root (password root), and alice (password secret), who may
 #                    read what begins with public/
 #   CLIENTS_CERTS    folder with ca.crt, client.crt and client.key
 #   CLIENTS_MEMBERS  http URLs of a cluster of three, by commas; CLIENTS_PIDS their processes, which a test may kill
+#   CLIENTS_PORTS    four free ports, by commas, for programs that a test starts
 # SERVER=etcd runs them against etcd instead, which every one of them has to pass as well.
 # Never: needs Kubernetes, or leaves a process or data behind.
 set -euo pipefail
@@ -44,7 +45,7 @@ start() {
   shift 3
   "$SERVER" --name "$name" --data-dir "$WORK/$name" --listen-client-urls "$client" --advertise-client-urls "$client" \
     --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --watch-progress-notify-interval=200ms \
-    --log-level warn "$@" >"$LOGS/$LANGUAGE.$name.log" 2>&1 9>&- &
+    --log-level warn "$@" >"$LOGS/$SUITE.$name.log" 2>&1 9>&- &
   PIDS+=($!)
   # No word from the shell when a test kills it.
   disown
@@ -55,12 +56,12 @@ alone() { start "$1" "$2" "$3" --initial-cluster "$1=$3" --heartbeat-interval=50
 
 ctl() { timeout 10 etcdctl --cacert "$WORK/certs/ca.crt" --cert "$WORK/certs/client.crt" --key "$WORK/certs/client.key" "$@"; }
 
-# serve: starts all that the tests of one language need and waits until it answers.
+# serve: starts all that the tests of one suite need and waits until it answers.
 serve() {
   local -a port tls
   local peers url
   # Not from a process substitution, which would be read while the ports are still held.
-  read -ra port <<<"$(free_ports 12)"
+  read -ra port <<<"$(free_ports 16)"
   tls=(--cert-file "$WORK/certs/server.crt" --key-file "$WORK/certs/server.key" --trusted-ca-file "$WORK/certs/ca.crt")
   export CLIENTS_CERTS=$WORK/certs
   export CLIENTS_PLAIN=http://127.0.0.1:${port[0]}
@@ -76,10 +77,11 @@ serve() {
   start m1 "http://127.0.0.1:${port[8]}" "http://127.0.0.1:${port[9]}" --initial-cluster "$peers"
   start m2 "http://127.0.0.1:${port[10]}" "http://127.0.0.1:${port[11]}" --initial-cluster "$peers"
   CLIENTS_PIDS=$(IFS=,; echo "${PIDS[*]:3}")
-  export CLIENTS_MEMBERS CLIENTS_PIDS
+  CLIENTS_PORTS=$(IFS=,; echo "${port[*]:12}")
+  export CLIENTS_MEMBERS CLIENTS_PIDS CLIENTS_PORTS
 
   for url in "$CLIENTS_PLAIN" "$CLIENTS_TLS" "$CLIENTS_AUTH" "$CLIENTS_MEMBERS"; do
-    wait_for "an answer of $url (logs: $LOGS/$LANGUAGE.*.log)" 30 ctl --endpoints "$url" endpoint health
+    wait_for "an answer of $url (logs: $LOGS/$SUITE.*.log)" 30 ctl --endpoints "$url" endpoint health
   done
   enable_auth >/dev/null
 }
@@ -103,23 +105,31 @@ stop() {
   rm -rf "${WORK:?}"/{plain,tls,auth,m0,m1,m2}
 }
 
-# --- languages: install_* fetches and builds what the tests depend on, once for each state of the lock file; run_* runs
+# --- suites: install_* fetches and builds what the tests depend on, once for each state of the lock file; run_* runs
 # the tests; count_* reads from their output how many passed.
 
 install_go() { in_go_module "$CLIENTS/go" go test -count=1 -run '^$' .; }
 run_go() { in_go_module "$CLIENTS/go" go test -count=1 -timeout "$((RUN_SECONDS_MAX - 10))s" -v .; }
 count_go() { grep -c '^--- PASS'; }
 
-venv() { echo "$BUILT/python-$(hash_of "$CLIENTS/python/requirements.txt" "$(python3 --version)")"; }
-install_python() {
-  [ -d "$(venv)" ] || {
-    rm -rf "$(venv).part"
-    python3 -m venv "$(venv).part"
-    "$(venv).part/bin/pip" install --quiet --no-cache-dir --require-hashes --requirement "$CLIENTS/python/requirements.txt"
-    mv -T "$(venv).part" "$(venv)"
+# These three take a folder with tests in Python.
+venv() { echo "$BUILT/$1-$(hash_of "$CLIENTS/$1/requirements.txt" "$(python3 --version)")"; }
+make_venv() {
+  local venv
+  venv=$(venv "$1")
+  [ -d "$venv" ] || {
+    rm -rf "$venv.part"
+    python3 -m venv "$venv.part"
+    "$venv.part/bin/pip" install --quiet --no-cache-dir --require-hashes --requirement "$CLIENTS/$1/requirements.txt"
+    mv -T "$venv.part" "$venv"
   }
 }
-run_python() { cd "$CLIENTS/python" && PYTHONDONTWRITEBYTECODE=1 "$(venv)/bin/python" -m pytest -p no:cacheprovider .; }
+pytest_in() {
+  cd "$CLIENTS/$1" && PYTHONDONTWRITEBYTECODE=1 "$(venv "$1")/bin/python" -m pytest -p no:cacheprovider --basetemp "$WORK/pytest" "$2"
+}
+
+install_python() { make_venv python; }
+run_python() { pytest_in python .; }
 count_python() { grep -oE '[0-9]+ passed' | cut -d' ' -f1; }
 
 node_modules() { echo "$BUILT/javascript-$(hash_of "$CLIENTS/javascript/package-lock.json" "$(node --version)")"; }
@@ -151,7 +161,18 @@ install_rust() { cd "$CLIENTS/rust" && CARGO_TARGET_DIR=$BUILT/rust cargo test -
 run_rust() { cd "$CLIENTS/rust" && CARGO_TARGET_DIR=$BUILT/rust cargo test --locked -- --test-threads=1; }
 count_rust() { grep -oE '^test result: ok. [0-9]+' | grep -oE '[0-9]+' | awk '{ sum += $1 } END { print sum }'; }
 
-# --- one language after the other
+install_patroni() { make_venv programs; }
+run_patroni() { pytest_in programs test_patroni.py; }
+count_patroni() { count_python; }
+
+install_coredns() {
+  make_venv programs
+  "$KIND_DIR/tools.sh" coredns
+}
+run_coredns() { CLIENTS_COREDNS=$("$KIND_DIR/tools.sh" --dir coredns)/coredns pytest_in programs test_coredns.py; }
+count_coredns() { count_python; }
+
+# --- one suite after the other
 
 # bounded SECONDS COMMAND...: ends what takes far too long, with all that it started, and says so.
 bounded() {
@@ -174,23 +195,23 @@ bounded() {
 
 check() {
   local began count log=$LOGS/$1.log
-  LANGUAGE=$1
+  SUITE=$1
   rm -f "$LOGS/$1".*
-  quiet "clients in $1: what they depend on" bounded "$INSTALL_SECONDS_MAX" "install_$1"
+  quiet "suite $1: what it depends on" bounded "$INSTALL_SECONDS_MAX" "install_$1"
   serve
   began=$(now_ms)
   if ! bounded "$RUN_SECONDS_MAX" "run_$1" >"$log" 2>&1 </dev/null; then
     tail -n 60 "$log" >&2
-    die "clients in $1 failed; the whole log is $log, those of the servers are beside it"
+    die "suite $1 failed; the whole log is $log, those of the servers are beside it"
   fi
   count=$("count_$1" <"$log" || true)
-  [ "${count:-0}" -gt 0 ] || die "clients in $1: no test ran; see $log"
-  say "clients in $1: $count passed in $(seconds $(($(now_ms) - began))) s"
+  [ "${count:-0}" -gt 0 ] || die "suite $1: no test ran; see $log"
+  say "suite $1: $count passed in $(seconds $(($(now_ms) - began))) s"
   stop
 }
 
-case ${1:-} in -*) die "usage: clients.sh [go|python|javascript|java|rust]..." ;; esac
-[ $# -gt 0 ] || set -- go python javascript java rust
+case ${1:-} in -*) die "usage: clients.sh [go|python|javascript|java|rust|patroni|coredns]..." ;; esac
+[ $# -gt 0 ] || set -- go python javascript java rust patroni coredns
 trap 'stop; rm -rf "$WORK"' EXIT
 trap 'exit 130' INT TERM
 "$KIND_DIR/prepare.sh" base clients
@@ -201,4 +222,4 @@ mkdir -p "$BUILT" "$LOGS"
 exec 9>"$BUILT/lock"
 flock -w "$INSTALL_SECONDS_MAX" 9 || die "another clients.sh has been at work for $INSTALL_SECONDS_MAX s: it holds $BUILT/lock"
 "$KIND_DIR/certificates.sh" "$WORK/certs" 2>/dev/null
-for language in "$@"; do check "$language"; done
+for suite in "$@"; do check "$suite"; done

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that are missing for what was asked: `base` (every target), `engine` (where no container
 # engine answers), `node` (where the node image has to be built here), `images` (of the product), `lint`, `conformance`,
-# `fuzz`, `clients` (the tests in other languages), `stores` (the object stores of the tests), `browser` (the test of the
-# operator's page), `release`.
+# `fuzz`, `clients` (the tests with clients and programs of others), `stores` (the object stores of the tests), `browser` (the test
+# of the operator's page), `release`.
 # Never: upgrades or removes a package, and never asks a question.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -18,7 +18,7 @@ packages_of() {
     release) echo "gcc-aarch64-linux-gnu" ;;
     conformance) have python3 || echo "python3"; echo "iproute2" ;;
     fuzz) have c++ || echo "g++" ;;
-    clients) echo "libprotobuf-dev openssl protobuf-compiler"; toolchains ;;
+    clients) echo "libprotobuf-dev openssl postgresql protobuf-compiler"; toolchains ;;
     browser) have chromium || echo "chromium" ;;
     stores) have npm || echo "nodejs npm" ;;
     *) die "prepare.sh: unknown set '$1'; see the list above this line" ;;
