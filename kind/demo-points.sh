@@ -17,7 +17,6 @@ show() {
 }
 
 point_cluster() {
-  "$KIND_DIR/prepare.sh" base
   "$KIND_DIR/tools.sh" kind kubectl helm etcd
   if [ -z "${CONTEXT:-}" ]; then
     "$KIND_DIR/engine.sh"

@@ -47,11 +47,6 @@ provide() {
   image_present "$1" || quiet "image $1" assemble "$@"
 }
 
-build_binaries() {
-  cd "$REPO_DIR"
-  cargo build --release --locked -p kvnode -p operator -p witness
-}
-
 product_image() { echo "kvnode/$1:$(hash_of "$BINARIES/$1" "$KIND_DIR/images.sh")"; }
 
 # A node remembers which content came under which name, because loading again is slow and `crictl`, which KIND would ask,
@@ -82,7 +77,7 @@ load() {
 "$KIND_DIR/tools.sh" kind etcd versitygw
 if [ -z "${BINARIES:-}" ]; then
   BINARIES=$TARGET_DIR/release
-  quiet "building the release" build_binaries
+  quiet "building the release" build_release
 fi
 # The name of a point at which tests inject failures: only a kvnode that was built for them has it.
 if grep -q raftBeforeSave "$BINARIES/kvnode"; then die "$BINARIES/kvnode was built with failpoints, which must not ship"; fi

@@ -139,6 +139,9 @@ compile_go_tests() {
   mv -T "$into.part" "$into"
 }
 
+# build_release: the programs that go into the product's images.
+build_release() { (cd "$REPO_DIR" && nice -n 10 cargo build --release --locked -p kvnode -p operator -p witness); }
+
 # server_to_test: settles SERVER, the program that a suite of tests runs against. One that is given, etcd for instance, is
 # taken as it is; without one it is kvnode, built for it.
 server_to_test() {

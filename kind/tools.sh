@@ -2,7 +2,7 @@
 # Builds command line tools and the parts of the node image from Go modules, each pinned by a go.mod and a go.sum
 # below tools/, into the cache by the hash of those and of the build flags; azurite comes from its npm package, pinned by
 # its lock file. `tools.sh NAME...` builds what is missing and links the tools a user calls into the cache's bin;
-# `tools.sh --dir NAME` prints where the binaries of NAME are or will be.
+# `tools.sh --dir NAME` prints where the binaries of NAME are or will be. Names in KVNODE_TOOLS_GIVEN are left to the PATH.
 # Never: downloads a ready-made binary, and never builds a second time what is there.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -87,6 +87,7 @@ fi
 have go || die "Go is not installed: the tools are built from Go modules (version in kind/tools/*/go.mod)"
 mkdir -p "$CACHE/tools"
 for name in "$@"; do
+  if [[ " ${KVNODE_TOOLS_GIVEN:-} " == *" $name "* ]]; then continue; fi
   out=$(directory "$name")
   # Another run of this script may be building the same.
   exec 9>"$CACHE/tools/$name.lock"
