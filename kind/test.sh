@@ -8,7 +8,7 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
-TOOLS=(etcd etcd-3.6 helm promtool versitygw azurite)
+TOOLS=(etcd etcd-3.6 helm promtool coredns versitygw azurite)
 # These compute for minutes and read no clock.
 SEARCHES=(toy::ends search:: clusters_keep_their_promises_in_every_storm)
 LONG_PROMISES=(disks::each operator_killed:: certificates::clients tls::certificates drains::a_cluster nodes:: documents::the_data)
@@ -73,7 +73,7 @@ build() {
   "$KIND_DIR/engine.sh"
   if offline; then
     "$KIND_DIR/prepare.sh" node
-    tools+=(kubernetes kube-network-policies containerd coredns local-path)
+    tools+=(kubernetes kube-network-policies containerd local-path)
   fi
   beside 10 "building tools" "${tools[@]}" kubectl
   # Always for the whole workspace: what is built for a single crate has other features, and would be built again.
