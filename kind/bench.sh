@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Measures kvnode beside real etcd, for about two hours, and writes kvnode/docs/performance.md with its pictures. QUICK=1 takes
+# Measures kvnode beside real etcd, for more than an hour, and writes kvnode/docs/performance.md with its pictures. QUICK=1 takes
 # the most telling cells in ten minutes. ONLY=put takes the cells whose name contains that, and writes no page. Arguments go
-# to the program: `--rounds 1 --seconds 2 --without "5 M"` is all the rest in twenty minutes.
+# to the program: `--rounds 1 --seconds 2 --without "5 M"` is a short run of all other cells.
 # Never: measures a build for debugging.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
