@@ -11,6 +11,8 @@ set -euo pipefail
 TOOLS=(etcd etcd-3.6 helm promtool coredns versitygw azurite)
 # These compute for minutes and read no clock.
 SEARCHES=(toy::ends search:: clusters_keep_their_promises_in_every_storm)
+# Simulated clusters beside the thousand that are always the same.
+FRESH_SEEDS=200
 LONG_PROMISES=(disks::each operator_killed:: certificates::clients tls::certificates drains::a_cluster nodes:: documents::the_data)
 
 # The steps that go on beside the others, with the process that leads each.
@@ -83,10 +85,19 @@ build() {
   "$KIND_DIR/tools.sh" "${TOOLS[@]}"
 }
 
+# The seeds follow from the code that is simulated: each change of it meets new storms, and a failure can be repeated.
+fresh_seeds() {
+  local hash first
+  hash=$(hash_of kvnode/{raft,mvcc,storage,member,sim}/src)
+  first=$((16#${hash:0:8}))
+  beside 19 "fresh seeds" "$TARGET_DIR/debug/examples/storm" "$first" $((first + FRESH_SEEDS))
+}
+
 without_kubernetes() {
   # Those that run processes wait more than they compute.
   RUST_TEST_THREADS=$((2 * $(nproc))) next "tests of all crates" cargo test --locked --workspace -- "${SEARCHES[@]/#/--skip=}"
   beside 19 "searches" cargo test --locked --workspace --tests -- "${SEARCHES[@]}"
+  fresh_seeds
   next "simulated clusters before etcd's judge" "$REPO_DIR/e2e/conformance/simulated.sh" 100
   # Compiled without optimisation, its arithmetic and assertions are checked.
   export SERVER=$TARGET_DIR/debug/kvnode
