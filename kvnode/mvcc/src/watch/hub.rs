@@ -93,12 +93,6 @@ impl WatchHub {
         woken
     }
 
-    /// Number of watchers that are up to date.
-    #[must_use]
-    pub fn live_watchers(&self) -> usize {
-        self.streams.values().map(|inbox| inbox.live.len()).sum()
-    }
-
     /// Number of watchers that are up to date, and for whose streams no more than `changes_max` changes wait.
     #[must_use]
     pub fn prompt_watchers(&self, changes_max: usize) -> usize {

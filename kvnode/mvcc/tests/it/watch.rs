@@ -289,11 +289,14 @@ impl Machine {
         for client in live.chain(&self.ended) {
             client.check(&self.history, last);
         }
-        assert_eq!(self.hub.live_watchers(), self.clients.iter().map(BTreeMap::len).sum::<usize>());
+        assert_eq!(
+            self.hub.prompt_watchers(usize::MAX),
+            self.clients.iter().map(BTreeMap::len).sum::<usize>()
+        );
         for stream in self.streams {
             stream.close(&mut self.hub);
         }
-        assert_eq!((self.hub.live_watchers(), self.hub.streams()), (0, 0));
+        assert_eq!((self.hub.prompt_watchers(usize::MAX), self.hub.streams()), (0, 0));
     }
 }
 
@@ -408,9 +411,9 @@ fn what_waits_for_many_watchers_is_bounded() {
         stream.process();
     }
     assert_eq!(receive(&mut hub, &mut stream), WATCHERS * WRITES);
-    assert_eq!(hub.live_watchers(), WATCHERS);
+    assert_eq!(hub.prompt_watchers(usize::MAX), WATCHERS);
     write(&mut hub);
-    assert_eq!(hub.live_watchers(), 0, "they were sent to the log");
+    assert_eq!(hub.prompt_watchers(usize::MAX), 0, "they were sent to the log");
     stream.collect(&mut hub);
     stream.process();
     assert_eq!(receive(&mut hub, &mut stream), WATCHERS * WRITES);
