@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use super::{
     MemberError, Tokio,
     applier::ApplyJob,
-    inbox::{Control, Proposal, ProposalBody},
+    inbox::{Call, Control, Full, Proposal, ProposalBody},
     limits,
     outside::{Colleagues, Runtime, Transport, within},
     shared::{Leadership, SharedRef},
@@ -107,7 +107,7 @@ impl<R: Runtime> LocalMember<R> {
         let id = proposal.id;
         let wait = shared.waiters.register(id);
         let _forget = ForgetOnDrop { waiters: &shared.waiters, id };
-        shared.inbox.propose(proposal).map_err(|_| MemberError::TooManyRequests)?;
+        self.gather(shared.inbox.propose(proposal)).await?;
         match within(&self.runtime, shared.settings.request_timeout, wait).await {
             Some(Ok(answer)) => answer,
             Some(Err(_)) => Err(MemberError::Stopped),
@@ -120,6 +120,15 @@ impl<R: Runtime> LocalMember<R> {
                 }
             }
         }
+    }
+
+    /// Lets the other requests that have reached this thread get into the inbox before the driver is woken. Woken for each, it would
+    /// take the processor from this thread again and again, and the log would sync small groups.
+    async fn gather(&self, posted: Result<Option<Call<'_>>, Full>) -> Result<(), MemberError> {
+        if let Some(_call) = posted.map_err(|Full| MemberError::TooManyRequests)? {
+            self.runtime.give_way().await;
+        }
+        Ok(())
     }
 
     /// What a timeout of a request begun at `started` most likely means (etcd: `parseProposeCtxErr`).
@@ -164,7 +173,7 @@ impl<R: Runtime> LocalMember<R> {
             return Ok(());
         }
         let (waiter, wait) = tokio::sync::oneshot::channel();
-        self.shared.inbox.read(waiter).map_err(|_| MemberError::TooManyRequests)?;
+        self.gather(self.shared.inbox.read(waiter)).await?;
         match within(&self.runtime, self.shared.settings.request_timeout, wait).await {
             Some(Ok(outcome)) => outcome,
             Some(Err(_)) => Err(MemberError::Stopped),

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use kvnode_proto::raftpb;
 use kvnode_raft::{MemberId, SnapshotOutcome, Status};
-use parking_lot::{Condvar, Mutex};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
 use super::{
@@ -82,7 +82,10 @@ pub(crate) struct Inbound {
     /// Term of the newest leader whose first entry is applied.
     pub(crate) led_from: u64,
     closed: bool,
+    /// Whether anything has arrived.
     dirty: bool,
+    /// Whether the driver was woken for it.
+    called: bool,
 }
 
 impl Inbound {
@@ -98,7 +101,7 @@ impl Inbound {
         self.changes.clear();
         self.snapshots.clear();
         (self.persisted, self.applied, self.led_from) = (0, 0, 0);
-        (self.closed, self.dirty) = (false, false);
+        (self.closed, self.dirty, self.called) = (false, false, false);
     }
 }
 
@@ -116,27 +119,60 @@ struct Inner {
     over: bool,
 }
 
+impl Inner {
+    /// What comes after the driver's last look is dropped at once, so that no caller waits for an answer to it.
+    fn put<R>(&mut self, write: impl FnOnce(&mut Inbound) -> R) -> R {
+        if self.over {
+            return write(&mut Inbound::default());
+        }
+        self.inbound.dirty = true;
+        write(&mut self.inbound)
+    }
+}
+
 /// The inbox has no room; the sender keeps what it has, or drops it if raft will send it again.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Full;
 
+/// Wakes the driver when it is dropped. The first request of a batch gets it, and may hold it while further requests come in.
+pub(crate) struct Call<'a>(&'a Inbox);
+
+impl Drop for Call<'_> {
+    fn drop(&mut self) {
+        self.0.call(self.0.inner.lock());
+    }
+}
+
 impl Inbox {
-    /// What comes after the driver's last look is dropped at once, so that no caller waits for an answer to it.
     fn post<R>(&self, write: impl FnOnce(&mut Inbound) -> R) -> R {
         let mut inner = self.inner.lock();
-        if inner.over {
-            return write(&mut Inbound::default());
-        }
-        let result = write(&mut inner.inbound);
-        if !std::mem::replace(&mut inner.inbound.dirty, true) {
-            self.wake.notify_one();
-        }
+        let result = inner.put(write);
+        self.call(inner);
         result
     }
 
+    /// As [`Inbox::post`], but a driver that sleeps is woken only by the [`Call`] of the first request, or by the next post.
+    fn post_request(
+        &self,
+        write: impl FnOnce(&mut Inbound) -> Result<(), Full>,
+    ) -> Result<Option<Call<'_>>, Full> {
+        let mut inner = self.inner.lock();
+        let is_first = !inner.inbound.dirty;
+        inner.put(write)?;
+        Ok(is_first.then(|| Call(self)))
+    }
+
+    /// The lock is given up first: the driver may run at once, and would wait for it.
+    fn call(&self, mut inner: MutexGuard<'_, Inner>) {
+        if inner.inbound.dirty && !std::mem::replace(&mut inner.inbound.called, true) {
+            drop(inner);
+            self.wake.notify_one();
+        }
+    }
+
     /// Proposes a request.
-    pub(crate) fn propose(&self, proposal: Proposal) -> Result<(), Full> {
-        self.post(|inbound| {
+    pub(crate) fn propose(&self, proposal: Proposal) -> Result<Option<Call<'_>>, Full> {
+        self.post_request(|inbound| {
             let bytes = inbound.proposal_bytes + proposal.body.size_bytes();
             // One always fits, or a request above the bound could never be made.
             let full = !inbound.proposals.is_empty() && bytes > limits::PROPOSAL_BYTES;
@@ -165,8 +201,8 @@ impl Inbox {
     }
 
     /// A linearizable read.
-    pub(crate) fn read(&self, waiter: ReadWaiter) -> Result<(), Full> {
-        self.post(|inbound| {
+    pub(crate) fn read(&self, waiter: ReadWaiter) -> Result<Option<Call<'_>>, Full> {
+        self.post_request(|inbound| {
             if inbound.reads.len() >= limits::READS {
                 return Err(Full);
             }
@@ -228,6 +264,30 @@ impl Arrivals<Inbound> for Inbox {
     }
 
     fn is_empty(&self) -> bool {
-        !self.inner.lock().inbound.dirty
+        !self.inner.lock().inbound.called
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_that_come_together_wake_the_driver_once() {
+        let (inbox, mut taken) = (Inbox::default(), Inbound::default());
+        let read = || inbox.read(oneshot::channel().0).expect("room");
+        let (first, second) = (read(), read());
+        assert!(first.is_some() && second.is_none() && inbox.is_empty());
+        drop(first);
+        assert!(!inbox.is_empty() && inbox.take(&mut taken, Wait::Forever));
+        assert_eq!(taken.reads.len(), 2);
+        taken.clear();
+
+        let held = read();
+        inbox.persisted(1, None);
+        assert!(!inbox.is_empty(), "a request holds up nothing else");
+        assert!(inbox.take(&mut taken, Wait::Forever));
+        drop(held);
+        assert!(inbox.is_empty(), "the driver has the request already");
     }
 }

@@ -24,6 +24,9 @@ pub trait Runtime: Clone + Send + Sync + 'static {
     /// Lets time pass.
     fn sleep(&self, time: Duration) -> impl Future<Output = ()> + Send;
 
+    /// Lets the other calls of this thread go on that are ready to.
+    fn give_way(&self) -> impl Future<Output = ()> + Send;
+
     /// Does something that takes long where it holds up no other call. `None`: it could not be done.
     fn work<T: Send + 'static>(
         &self,

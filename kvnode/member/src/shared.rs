@@ -136,6 +136,7 @@ impl Shared {
     pub(crate) fn propose_encoded(&self, id: u64, data: Bytes) -> Result<(), MemberError> {
         self.inbox
             .propose(Proposal { id, body: ProposalBody::Request(data), only_in_term: None })
+            .map(drop)
             .map_err(|_| MemberError::TooManyRequests)
     }
 

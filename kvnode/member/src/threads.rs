@@ -40,6 +40,10 @@ impl Runtime for Tokio {
         tokio::time::sleep(time)
     }
 
+    fn give_way(&self) -> impl Future<Output = ()> + Send {
+        tokio::task::yield_now()
+    }
+
     fn work<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

@@ -89,6 +89,11 @@ impl Runtime for Clock {
         self.pass(u64::try_from(time.as_micros()).unwrap_or(u64::MAX / 2))
     }
 
+    /// The shortest time there is, in which any part may have a turn.
+    fn give_way(&self) -> impl Future<Output = ()> + Send {
+        self.pass(1)
+    }
+
     fn work<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

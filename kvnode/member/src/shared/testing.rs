@@ -97,6 +97,10 @@ impl Runtime for Still {
         tokio::task::yield_now().await;
     }
 
+    fn give_way(&self) -> impl Future<Output = ()> + Send {
+        ready(())
+    }
+
     fn work<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
