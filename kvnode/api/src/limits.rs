@@ -10,12 +10,20 @@ pub const ACCEPTED_CONNECTIONS: usize = 128;
 /// read, and keeps the state of its beginning in memory.
 pub const SNAPSHOTS_AT_ONCE: usize = 32;
 
-/// Snapshot blobs that may wait for one stream's transport: 32 KiB each, so 512 KiB, enough to read ahead of a
-/// connection without holding the database twice.
+/// Snapshot blobs that go to a stream's transport together: 32 KiB each, so 512 KiB. One parcel is filled while one waits and one
+/// is sent. With a blob at a time, the two threads would do little but wake each other.
 pub const SNAPSHOT_BLOBS: usize = 16;
 
 /// Bytes of one message of a snapshot stream (etcd's size).
 pub const SNAPSHOT_BLOB_BYTES: usize = 32 * 1024;
+
+/// A range stream pauses for a millisecond after a piece for each so many entries that were applied meanwhile. A member that gets a
+/// few hundred writes a second has time for both, and does not pause.
+pub const RANGE_PAUSE_ENTRIES: u64 = 4;
+
+/// The longest of these pauses. A piece takes one or two milliseconds, so writers keep about three quarters of the thread, and the
+/// stream still gets more than a hundred pieces a second.
+pub const RANGE_PAUSE_MILLIS_MAX: u64 = 5;
 
 /// Bytes a request may exceed `--max-request-bytes` by on the wire: room for what is not the proposal itself
 /// (etcd's `grpcOverheadBytes`).

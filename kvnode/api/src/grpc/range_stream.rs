@@ -1,11 +1,14 @@
 //! `KV.RangeStream`: a range in pieces, so that neither side holds all of it (etcd: `rangeStream` in `v3_server.go`).
 //!
-//! All pieces are read at the revision of the first. The last one carries the header, `more` and the count.
+//! All pieces are read at the revision of the first. The last one carries the header, `more` and the count. Writes go before
+//! pieces: a stream slows down while the member is busy with them.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::Stream;
 use kvnode_member::Caller;
-use kvnode_mvcc::{Record, has_revision_filters, is_default_order, validate};
+use kvnode_mvcc::{RaftIndex, Record, has_revision_filters, is_default_order, validate};
 use kvnode_proto::etcdserverpb::{RangeRequest, ResponseHeader};
 use tonic::Status;
 
@@ -13,7 +16,7 @@ use super::{
     call::Call,
     codec::{RangeAnswer, RangeChunk},
 };
-use crate::error::status;
+use crate::{error::status, limits};
 
 /// Keys in the first piece.
 const FIRST_KEYS: i64 = 10;
@@ -41,7 +44,10 @@ pub async fn range_stream(
     let pieces = Pieces::new(call, who, request);
     Ok(futures::stream::try_unfold(Some(pieces), |pieces| async move {
         match pieces {
-            Some(pieces) => pieces.next().map(Some),
+            Some(pieces) => {
+                pieces.give_way().await;
+                pieces.next().map(Some)
+            }
             None => Ok(None),
         }
     }))
@@ -59,6 +65,8 @@ struct Pieces {
     sent: i64,
     keys: i64,
     target_bytes: usize,
+    /// What the member had applied when the last piece was read.
+    applied: Option<RaftIndex>,
 }
 
 impl Pieces {
@@ -71,7 +79,20 @@ impl Pieces {
         // A limit below zero has etcd, too, send everything in one piece.
         let keys = if request.limit < 0 { UNLIMITED } else { FIRST_KEYS };
         let target_bytes = call.services.settings.max_request_bytes;
-        Self { call, who, request, header, wanted, sent: 0, keys, target_bytes }
+        Self { call, who, request, header, wanted, sent: 0, keys, target_bytes, applied: None }
+    }
+
+    /// A client that reads fast would otherwise keep the thread from all other calls until it has the last piece.
+    async fn give_way(&self) {
+        let Some(before) = self.applied else { return };
+        // The connection wakes this task whenever it has written, which would end a yield before the runtime has looked at the other
+        // sockets. Nothing wakes a task of its own.
+        let _ = tokio::spawn(tokio::task::yield_now()).await;
+        let (now, _) = self.call.services.member.reader().view().applied();
+        let pause = pause_after(now.0.saturating_sub(before.0));
+        if !pause.is_zero() {
+            tokio::time::sleep(pause).await;
+        }
     }
 
     fn next(mut self) -> Result<(RangeChunk, Option<Self>), Status> {
@@ -79,6 +100,7 @@ impl Pieces {
         self.request.limit = limit;
         let view = self.call.services.member.reader().view();
         let result = view.range(&self.request).map_err(status)?;
+        self.applied = Some(view.applied().0);
         self.call.still(&self.who)?;
         let got = i64::try_from(result.kvs.len()).unwrap_or(i64::MAX);
         let wanted = self.wanted.map(|wanted| wanted - got);
@@ -110,6 +132,11 @@ impl Pieces {
             self.keys = self.keys.saturating_mul(2);
         }
     }
+}
+
+/// How long the next piece waits where so many entries were applied beside the last one.
+fn pause_after(entries: u64) -> Duration {
+    Duration::from_millis((entries / limits::RANGE_PAUSE_ENTRIES).min(limits::RANGE_PAUSE_MILLIS_MAX))
 }
 
 /// The smallest key above the record's.

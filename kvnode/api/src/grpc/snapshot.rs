@@ -11,7 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures::Stream;
+use futures::{Stream, StreamExt, stream};
 use kvnode_member::{MemberError, ViewSource, stand_back};
 use kvnode_mvcc::View;
 use kvnode_proto::etcdserverpb::{SnapshotRequest, SnapshotResponse};
@@ -27,7 +27,7 @@ use tracing::{info, warn};
 use super::call::Call;
 use crate::{error, limits};
 
-type Sender = mpsc::Sender<Result<SnapshotResponse, Status>>;
+type Sender = mpsc::Sender<Vec<Result<SnapshotResponse, Status>>>;
 
 /// Streams the database file of this member as it is now. As in etcd, the messages have no header.
 ///
@@ -41,7 +41,7 @@ pub async fn snapshot(
     let room = Arc::clone(&call.services.snapshots).try_acquire_owned();
     let room = room.map_err(|_| error::status(MemberError::TooManyRequests))?;
     let view = call.services.member.reader().view();
-    let (sender, receiver) = mpsc::channel(limits::SNAPSHOT_BLOBS);
+    let (sender, receiver) = mpsc::channel(1);
     let work = move || {
         stand_back();
         send(&call, &view, sender);
@@ -49,7 +49,7 @@ pub async fn snapshot(
     };
     let thread = thread::Builder::new().name("snapshot".to_owned()).spawn(work);
     thread.map_err(|error| Status::unknown(format!("starting a thread for the snapshot: {error}")))?;
-    Ok(ReceiverStream::new(receiver))
+    Ok(ReceiverStream::new(receiver).flat_map(stream::iter))
 }
 
 fn send(call: &Call, view: &View, sender: Sender) {
@@ -59,6 +59,7 @@ fn send(call: &Call, view: &View, sender: Sender) {
         version: view.storage_version().unwrap_or_default(),
         remaining: 0,
         buffer: Vec::new(),
+        parcel: Vec::new(),
     };
     match write(view, &mut blobs) {
         Ok(total_bytes) => {
@@ -68,7 +69,7 @@ fn send(call: &Call, view: &View, sender: Sender) {
         Err(error) => {
             warn!(%error, remote = call.remote.address, "failed to send database snapshot to client");
             // If the client left, there is no receiver.
-            let _ = blobs.sender.blocking_send(Err(Status::unknown(error.to_string())));
+            let _ = blobs.sender.blocking_send(vec![Err(Status::unknown(error.to_string()))]);
         }
     }
 }
@@ -89,12 +90,15 @@ struct Blobs {
     /// Bytes of the image that were not sent yet.
     remaining: u64,
     buffer: Vec<u8>,
+    /// Messages that go to the transport together.
+    parcel: Vec<Result<SnapshotResponse, Status>>,
 }
 
 impl Blobs {
-    fn send(&mut self) -> io::Result<()> {
+    /// Makes a message of the buffer.
+    fn cut(&mut self) {
         if self.buffer.is_empty() {
-            return Ok(());
+            return;
         }
         let blob =
             Bytes::from(std::mem::replace(&mut self.buffer, Vec::with_capacity(limits::SNAPSHOT_BLOB_BYTES)));
@@ -105,8 +109,12 @@ impl Blobs {
             blob,
             version: self.version.clone(),
         };
+        self.parcel.push(Ok(message));
+    }
+
+    fn send(&mut self) -> io::Result<()> {
         self.sender
-            .blocking_send(Ok(message))
+            .blocking_send(std::mem::take(&mut self.parcel))
             .map_err(|_| io::Error::new(io::ErrorKind::BrokenPipe, "the client left"))
     }
 }
@@ -121,12 +129,16 @@ impl Write for Blobs {
         let taken = &data[..data.len().min(limit)];
         self.buffer.extend_from_slice(taken);
         if self.buffer.len() == limits::SNAPSHOT_BLOB_BYTES || taken.len() == image_left {
+            self.cut();
+        }
+        if self.parcel.len() == limits::SNAPSHOT_BLOBS {
             self.send()?;
         }
         Ok(taken.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
+        self.cut();
         self.send()
     }
 }
