@@ -5,7 +5,10 @@ mod streams;
 
 use std::{
     future::Future,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -16,6 +19,7 @@ use kvnode_proto::etcdserverpb::{
     CompactionRequest, DefragmentRequest, PutRequest, RangeRequest, RequestOp, SnapshotRequest, TxnRequest,
     kv_client::KvClient, maintenance_client::MaintenanceClient, request_op,
 };
+use prost::Message;
 use tokio::{sync::Barrier, time::sleep};
 use tonic::{Status, Streaming};
 
@@ -41,6 +45,8 @@ pub struct Seat {
     pub of: usize,
     pub keys: usize,
     pub value: Bytes,
+    /// What all clients of the load have got by streams of keys or of a snapshot.
+    pub streamed_bytes: Arc<AtomicUsize>,
 }
 
 impl Seat {
@@ -116,7 +122,7 @@ async fn cycle(requests: &[Request], seat: &Seat, pace: &mut Pace) -> Result<()>
     pace.start().await;
     while let Some(turn) = pace.turn() {
         let request = requests[turn % requests.len()];
-        pace.time(ask(&mut client, request, seat.key(turn), &seat.value)).await?;
+        pace.time(ask(&mut client, request, seat.key(turn), seat)).await?;
     }
     Ok(())
 }
@@ -127,8 +133,9 @@ async fn ask(
     (kv, maintenance): &mut Clients,
     request: Request,
     key: Bytes,
-    value: &Bytes,
+    seat: &Seat,
 ) -> Result<(), Status> {
+    let value = &seat.value;
     match request {
         Request::Put => drop(kv.put(put(key, value)).await?),
         Request::Get => drop(kv.range(get(key)).await?),
@@ -138,8 +145,10 @@ async fn ask(
         Request::ListPage => drop(kv.range(RangeRequest { limit: PAGE, ..list() }).await?),
         Request::ListKeys => drop(kv.range(RangeRequest { keys_only: true, ..list() }).await?),
         Request::Count => drop(kv.range(RangeRequest { count_only: true, ..list() }).await?),
-        Request::ListStream => drain(kv.range_stream(list()).await?.into_inner()).await?,
-        Request::Snapshot => drain(maintenance.snapshot(SnapshotRequest {}).await?.into_inner()).await?,
+        Request::ListStream => drain(kv.range_stream(list()).await?.into_inner(), seat).await?,
+        Request::Snapshot => {
+            drain(maintenance.snapshot(SnapshotRequest {}).await?.into_inner(), seat).await?
+        }
         Request::Compact => {
             sleep(RARELY).await;
             let newest = kv.range(get(key)).await?.into_inner().header.unwrap_or_default().revision;
@@ -171,8 +180,12 @@ fn list() -> RangeRequest {
     RangeRequest { range_end: Bytes::from_static(b"/bench0"), ..get(Bytes::from_static(b"/bench/")) }
 }
 
-async fn drain<T>(mut answers: Streaming<T>) -> Result<(), Status> {
-    while answers.message().await?.is_some() {}
+async fn drain<T: Message>(mut answers: Streaming<T>, seat: &Seat) -> Result<(), Status> {
+    while let Some(answer) = answers.message().await? {
+        seat.streamed_bytes.fetch_add(answer.encoded_len(), Ordering::Relaxed);
+        // All clients share one thread, and the time that they wait for it would count as the server's.
+        tokio::task::yield_now().await;
+    }
     Ok(())
 }
 

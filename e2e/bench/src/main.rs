@@ -79,7 +79,8 @@ const ORDER: [Server; 4] = [Server::Kvnode, Server::Etcd, Server::Etcd, Server::
 const RUN_MAX: Duration = Duration::from_secs(1200);
 
 /// What a line of progress tells.
-const TOLD: [Measure; 5] = [Measure::Rate, Measure::P99, Measure::Cpu, Measure::Memory, Measure::Restart];
+const TOLD: [Measure; 6] =
+    [Measure::Rate, Measure::Beside, Measure::P99, Measure::Cpu, Measure::Memory, Measure::Restart];
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<ExitCode> {

@@ -20,6 +20,7 @@ pub enum Server {
 #[serde(rename_all = "lowercase")]
 pub enum Measure {
     Rate,
+    Beside,
     P50,
     P99,
     Cpu,
@@ -37,6 +38,7 @@ impl Measure {
     pub fn words(self) -> (&'static str, &'static str) {
         match self {
             Self::Rate => ("requests", "/s"),
+            Self::Beside => ("streamed meanwhile", " MiB/s"),
             Self::P50 => ("median latency", " ms"),
             Self::P99 => ("p99 latency", " ms"),
             Self::Cpu => ("server CPU a request", " µs"),
@@ -51,7 +53,7 @@ impl Measure {
     /// How many times better kvnode is than etcd at this ratio of the two; nothing can be said of the load generator.
     pub fn advantage(self, ratio: f64) -> f64 {
         match self {
-            Self::Rate => ratio,
+            Self::Rate | Self::Beside => ratio,
             Self::Generator => 1.0,
             _ => 1.0 / ratio,
         }

@@ -3,7 +3,10 @@
 use std::{
     path::{Path, PathBuf},
     slice,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -81,7 +84,7 @@ impl Lab {
             cluster.wait_until_ready().await?;
             clusters.push(cluster);
         }
-        let leader = leader(&clusters[0]).await?;
+        let leader = leader(&clusters[0], trust.as_ref()).await?;
         let connections = connect(cell, &clusters[0], leader, trust.as_ref()).await?;
         if !matches!(cell.load, Load::Fill | Load::CatchUp | Load::Rest) {
             fill(&connections[0], cell).await?;
@@ -156,9 +159,10 @@ impl Lab {
             Load::Fill => Pace::new(&gate, FOR_EVER, cell.keys / cell.clients),
             _ => Pace::new(&gate, self.lasting, usize::MAX),
         };
-        let mut clients = hire(cell.load, cell.clients, cell, connections, &pace);
+        let mut clients = hire(cell.load, cell.clients, cell, connections, &pace, &Arc::default());
         let endless = Pace::new(&gate, FOR_EVER, usize::MAX);
-        let mut others = hire(load_beside, beside, cell, connections_beside, &endless);
+        let streamed_bytes = Arc::default();
+        let mut others = hire(load_beside, beside, cell, connections_beside, &endless, &streamed_bytes);
         tokio::select! {
             _ = gate.wait() => {}
             Some(ended) = clients.join_next() => bail!("a client ended before the load began: {ended:?}"),
@@ -173,7 +177,10 @@ impl Lab {
         if let Some(ended) = others.try_join_next() {
             bail!("what went on beside the load ended early: {ended:?}");
         }
+        let streamed =
+            streamed_bytes.load(Ordering::Relaxed) as f64 / MIB / meter.began.elapsed().as_secs_f64();
         let mut measures = meter.read(times.len() as f64)?;
+        measures.extend((streamed > 0.0).then_some((Measure::Beside, streamed)));
         times.sort_by(f64::total_cmp);
         measures.extend([(Measure::P50, quantile(&times, 0.5)), (Measure::P99, quantile(&times, 0.99))]);
         Ok(measures)
@@ -207,17 +214,30 @@ fn hire(
     cell: &Cell,
     connections: &[Connection],
     pace: &Pace,
+    streamed_bytes: &Arc<AtomicUsize>,
 ) -> JoinSet<Result<Vec<Duration>>> {
     let seats = connections.iter().cycle().take(clients).cloned().enumerate();
     let (keys, value) = (cell.keys, value(cell));
-    let seat = |(number, connection)| Seat { connection, number, of: clients, keys, value: value.clone() };
+    let seat = |(number, connection)| Seat {
+        connection,
+        number,
+        of: clients,
+        keys,
+        value: value.clone(),
+        streamed_bytes: streamed_bytes.clone(),
+    };
     seats.map(seat).map(|seat| work(load, seat, pace.clone())).collect()
 }
 
+async fn open(cluster: &Cluster, member: usize, trust: Option<&TlsConnector>) -> Result<Connection> {
+    let port = if trust.is_some() { cluster.client_tls_port(member) } else { cluster.client_port(member) };
+    Connection::open(port, trust).await
+}
+
 /// The member that leads.
-async fn leader(cluster: &Cluster) -> Result<usize> {
+async fn leader(cluster: &Cluster, trust: Option<&TlsConnector>) -> Result<usize> {
     for member in 0..cluster.size() {
-        let mut maintenance = Connection::open(cluster.client_port(member), None).await?.maintenance();
+        let mut maintenance = open(cluster, member, trust).await?.maintenance();
         let status = maintenance.status(StatusRequest {}).await?.into_inner();
         if status.header.is_some_and(|header| header.member_id == status.leader) {
             return Ok(member);
@@ -233,15 +253,11 @@ async fn connect(
     leader: usize,
     trust: Option<&TlsConnector>,
 ) -> Result<Vec<Connection>> {
-    let port = |member| match trust {
-        None => cluster.client_port(member),
-        Some(_) => cluster.client_tls_port(member),
-    };
     let beside = cell.beside.map_or(0, |(_, clients)| clients);
     let count = cell.clients.div_ceil(CLIENTS_OF_A_CONNECTION).max(1) + beside;
     let mut connections = Vec::new();
     for n in 0..count {
-        connections.push(Connection::open(port((leader + n) % cluster.size()), trust).await?);
+        connections.push(open(cluster, (leader + n) % cluster.size(), trust).await?);
     }
     Ok(connections)
 }

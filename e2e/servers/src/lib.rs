@@ -221,10 +221,12 @@ fn peer_url(setup: &Setup, ports: &Ports) -> String {
 }
 
 fn client_flags(setup: &Setup, ports: Ports) -> Vec<String> {
-    let plain = format!("--listen-client-urls=http://127.0.0.1:{}", ports.client);
-    let Some(certificate) = &setup.tls else { return vec![plain] };
+    let plain = format!("http://127.0.0.1:{}", ports.client);
+    let Some(certificate) = &setup.tls else { return vec![format!("--listen-client-urls={plain}")] };
     vec![
-        format!("{plain},https://127.0.0.1:{}", ports.client_tls),
+        // Where gRPC over TLS shares its port with HTTP, etcd serves it through Go's HTTP server, which is several times slower.
+        format!("--listen-client-http-urls={plain}"),
+        format!("--listen-client-urls=https://127.0.0.1:{}", ports.client_tls),
         format!("--cert-file={}", certificate.chain.display()),
         format!("--key-file={}", certificate.key.display()),
         "--peer-auto-tls".to_owned(),
