@@ -194,6 +194,7 @@ pub(crate) fn no_quorum(facts: &Facts<'_>, error: &str) -> Waiting {
         beyond_reach: None,
         error: error.to_owned(),
         refusal: None,
+        cause: None,
         scale_back: None,
     }
 }

@@ -23,6 +23,9 @@ pub const RECHECK_DONE: Duration = Duration::from_secs(3600);
 /// How long a Job may go on after its backup was stored. Kubernetes completes it within seconds if nothing else runs in its pod.
 pub const JOB_LINGERS_SECONDS: i64 = 60;
 
+/// A container that ran for so long before it ended is in no crash loop: the kubelet forgets its earlier ends then.
+pub const CRASH_LOOP_SECONDS: i64 = 600;
+
 /// A learner may be promoted when it lacks at most this many log entries. etcd itself demands that a learner
 /// has at least 90 % of the leader's log; this is stricter for short logs and cheap to reach for a live one.
 pub const LEARNER_LAG_ENTRIES: u64 = 1000;

@@ -82,6 +82,8 @@ pub enum Waiting {
         error: String,
         /// Why the API server refuses their pods, if it does.
         refusal: Option<String>,
+        /// What keeps the first of the missing members from running, if Kubernetes knows.
+        cause: Option<Box<Waiting>>,
         /// How to get back the pods that the StatefulSet was told not to run.
         scale_back: Option<Box<ScaleBack>>,
     },
@@ -328,8 +330,11 @@ impl fmt::Display for Waiting {
             Self::Quorum { change, missing } => {
                 write!(f, "not safe to {change} while {} cannot be counted on", list(missing))
             }
-            Self::NoQuorum { missing, blank, beyond_reach, error, refusal, scale_back } => {
+            Self::NoQuorum { missing, blank, beyond_reach, error, refusal, cause, scale_back } => {
                 fmt_no_quorum(f, missing, blank, error)?;
+                if let Some(cause) = cause {
+                    write!(f, "; {cause}")?;
+                }
                 if let Some(needed) = beyond_reach {
                     write!(f, "; it takes {needed} members with data: {BRING_BACK}")?;
                 }

@@ -3,6 +3,7 @@
 //! The shell fills an [`Observed`] from its watch caches and from the members; `plan_cluster` reads nothing
 //! else. The `from_*` functions turn Kubernetes objects into the few facts that matter. Read next: `members`.
 
+mod claims;
 mod members;
 mod nodes;
 mod objects;
@@ -16,14 +17,15 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use kvnode_contract::CertificatesInUse;
 
+pub use claims::{ClaimRef, Resize, VolumePhase, VolumeView};
 pub use members::{
     ClusterView, KeyHash, Member, MemberAnswer, MemberList, PasswordAnswer, ReadAnswer, ServingMember,
     authentication, electorate, quorum, serving_members,
 };
 pub use nodes::NodeState;
 pub use objects::{
-    ClaimRef, ContainerState, JobActivity, JobOutcome, JobView, PodPhase, PodRef, PodTrouble, PodView,
-    Resize, StatefulSetView, VolumePhase, VolumeView, has_finalizer, load_balancer, owner_uid,
+    ContainerState, JobActivity, JobOutcome, JobView, PodPhase, PodRef, PodTrouble, PodView, StatefulSetView,
+    has_finalizer, load_balancer, owner_uid,
 };
 pub use refusal::Refusal;
 

@@ -6,14 +6,13 @@ use crds::names::{self, ClusterNames};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{
-    ContainerStateTerminated, ContainerStatus, PersistentVolumeClaim, Pod, PodCondition, Service,
-};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kvnode_contract::{MemberExit, Ticket};
 
 use super::Refusal;
 use crate::ids::Ordinal;
+use crate::limits;
 use crate::resources::{JOB_CONTAINER, MEMBER_CONTAINER};
 
 /// UID of the controlling owner, if any: lists by name never authorise a change.
@@ -323,141 +322,47 @@ fn unschedulable(pod: &Pod) -> Option<PodTrouble> {
 }
 
 fn container_trouble(status: &ContainerStatus) -> Option<PodTrouble> {
-    let waiting = status.state.as_ref()?.waiting.as_ref()?;
+    let state = status.state.as_ref()?;
+    let last = status.last_state.as_ref().and_then(|s| s.terminated.as_ref());
+    // The kubelet may show a container as terminated, and not as waiting, while it holds the next start back.
+    if let Some(end) = state.terminated.as_ref().filter(|end| fails_again(end, last)) {
+        return Some(failing(&status.name, "it ends again and again".to_owned(), Some(end)));
+    }
+    let waiting = state.waiting.as_ref()?;
     let message = waiting.message.clone().unwrap_or_default();
     match waiting.reason.as_deref()? {
         "ErrImagePull" | "ImagePullBackOff" | "InvalidImageName" | "ErrImageNeverPull" => {
             Some(PodTrouble::ImagePull { image: status.image.clone(), message })
         }
         "CrashLoopBackOff" | "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => {
-            let last = status.last_state.as_ref().and_then(|s| s.terminated.as_ref());
-            if last.is_some_and(|end| end.reason.as_deref() == Some("OOMKilled")) {
-                let place = if status.name == MEMBER_CONTAINER {
-                    "spec.resources"
-                } else {
-                    "the template that adds it"
-                };
-                let message = format!("it ran out of memory (OOMKilled); raise limits.memory in {place}");
-                return Some(PodTrouble::Failing { message });
-            }
-            let said =
-                last.and_then(|t| t.message.as_deref()).filter(|m| !m.trim().is_empty()).map(last_words);
-            let code = last.map(|t| format!("exit code {}", t.exit_code));
-            let detail = said.or(code).map(|d| format!("{message}: {}", d.trim())).unwrap_or(message);
-            Some(PodTrouble::Failing { message: detail })
+            Some(failing(&status.name, message, last))
         }
         _ => None,
     }
 }
 
-/// One volume claim, so exactly that a replacement of the same name is another one.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClaimRef {
-    pub name: String,
-    /// UID: precondition of every write and delete.
-    pub uid: String,
-    /// resourceVersion when it was read.
-    pub resource_version: String,
+/// True if a container failed, and so soon after its start that the kubelet counts the end before as well.
+fn fails_again(end: &ContainerStateTerminated, before: Option<&ContainerStateTerminated>) -> bool {
+    let times = end.started_at.as_ref().zip(end.finished_at.as_ref());
+    let ran_seconds = times.map_or(0, |(started, finished)| finished.0.duration_since(started.0).as_secs());
+    end.exit_code != 0 && before.is_some() && ran_seconds < limits::CRASH_LOOP_SECONDS
 }
 
-/// How far a claim is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum VolumePhase {
-    /// No volume yet.
-    Pending,
-    /// It has its volume.
-    Bound,
-    /// Its volume is gone: the data is lost.
-    Lost,
-}
-
-/// How growing a claim goes, as Kubernetes reports it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Resize {
-    /// Nothing is said: it has not begun, or it is done.
-    Silent,
-    /// The storage grows the volume.
-    Growing,
-    /// The volume has grown, and the kubelet of the pod's node has still to grow its file system.
-    FileSystemPending,
-    /// It failed. Kubernetes tries again by itself.
-    Failed { message: String },
-}
-
-/// A member's volume claim as it is.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct VolumeView {
-    /// The ordinal whose pod mounts it.
-    pub ordinal: Ordinal,
-    pub reference: ClaimRef,
-    pub phase: VolumePhase,
-    /// True once its deletion was accepted.
-    pub terminating: bool,
-    /// Size that was asked for.
-    pub requested: Option<String>,
-    /// Size that it has: what the file system can hold.
-    pub capacity: Option<String>,
-    pub class: Option<String>,
-    pub resize: Resize,
-    pub created_at: Option<Timestamp>,
-    /// UIDs of its owners: it goes when all of them are gone.
-    pub owners: Vec<String>,
-}
-
-impl VolumeView {
-    /// The facts of a claim, if it is a data volume of this cluster.
-    pub fn from_object(claim: &PersistentVolumeClaim, names: &ClusterNames) -> Option<Self> {
-        let name = claim.metadata.name.clone()?;
-        let ordinal = Ordinal(names.ordinal_of_claim(&name)?);
-        let requests =
-            claim.spec.as_ref().and_then(|s| s.resources.as_ref()).and_then(|r| r.requests.as_ref());
-        let phase = match claim.status.as_ref().and_then(|s| s.phase.as_deref()) {
-            Some("Bound") => VolumePhase::Bound,
-            Some("Lost") => VolumePhase::Lost,
-            _ => VolumePhase::Pending,
-        };
-        Some(Self {
-            ordinal,
-            reference: ClaimRef {
-                name,
-                uid: claim.metadata.uid.clone().unwrap_or_default(),
-                resource_version: claim.metadata.resource_version.clone().unwrap_or_default(),
-            },
-            phase,
-            terminating: claim.metadata.deletion_timestamp.is_some(),
-            requested: requests.and_then(|r| r.get("storage").map(|q| q.0.clone())),
-            capacity: claim
-                .status
-                .as_ref()
-                .and_then(|s| s.capacity.as_ref())
-                .and_then(|c| c.get("storage").map(|q| q.0.clone())),
-            class: claim.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
-            resize: resize(claim),
-            created_at: claim.metadata.creation_timestamp.as_ref().map(|t| t.0),
-            owners: claim.metadata.owner_references.iter().flatten().map(|owner| owner.uid.clone()).collect(),
-        })
-    }
-}
-
-/// Values of `allocatedResourceStatuses` of a claim that will not grow as it was asked to.
-const INFEASIBLE: [&str; 2] = ["ControllerResizeInfeasible", "NodeResizeInfeasible"];
-
-fn resize(claim: &PersistentVolumeClaim) -> Resize {
-    let Some(status) = claim.status.as_ref() else { return Resize::Silent };
-    let conditions = status.conditions.as_deref().unwrap_or_default();
-    let held = |type_: &str| conditions.iter().find(|c| c.type_ == type_ && c.status == "True");
-    let allocated = status.allocated_resource_statuses.as_ref().and_then(|s| s.get("storage"));
-    let infeasible = allocated.filter(|s| INFEASIBLE.contains(&s.as_str()));
-    if let Some(error) = held("ControllerResizeError").or_else(|| held("NodeResizeError")) {
-        let message = error.message.clone().filter(|m| !m.is_empty());
-        return Resize::Failed { message: message.unwrap_or_else(|| error.type_.clone()) };
-    }
-    match (infeasible, held("FileSystemResizePending"), held("Resizing")) {
-        (Some(state), _, _) => Resize::Failed { message: state.clone() },
-        (None, Some(_), _) => Resize::FileSystemPending,
-        (None, None, Some(_)) => Resize::Growing,
-        (None, None, None) => Resize::Silent,
-    }
+/// The trouble of a container that ended like this, after the kubelet's `message`.
+fn failing(container: &str, message: String, end: Option<&ContainerStateTerminated>) -> PodTrouble {
+    let message = match end {
+        Some(end) if end.reason.as_deref() == Some("OOMKilled") => {
+            let place =
+                if container == MEMBER_CONTAINER { "spec.resources" } else { "the template that adds it" };
+            format!("it ran out of memory (OOMKilled); raise limits.memory in {place}")
+        }
+        Some(end) => {
+            let said = end.message.as_deref().filter(|said| !said.trim().is_empty()).map(last_words);
+            format!("{message}: {}", said.unwrap_or_else(|| format!("exit code {}", end.exit_code)).trim())
+        }
+        None => message,
+    };
+    PodTrouble::Failing { message }
 }
 
 /// How a Job ended, if it did.
@@ -697,6 +602,26 @@ mod tests {
     }
 
     #[test]
+    fn a_container_that_ends_again_fails_before_the_kubelet_says_so() {
+        let end = |started: &str| {
+            serde_json::json!({"terminated": {"exitCode": 137, "reason": "OOMKilled", "startedAt": started,
+                "finishedAt": "2026-11-23T06:00:05Z"}})
+        };
+        let (brief, long) = (end("2026-11-23T06:00:00Z"), end("2026-11-23T05:00:00Z"));
+        let never = serde_json::json!({});
+        for (state, last, fails) in [(&brief, &brief, true), (&brief, &never, false), (&long, &brief, false)]
+        {
+            let status = serde_json::json!({"name": "kvnode", "ready": false, "restartCount": 1, "image": "i",
+                "imageID": "", "state": state, "lastState": last});
+            let trouble =
+                pod(&serde_json::json!({"phase": "Running", "containerStatuses": [status]})).trouble;
+            let names_it =
+                matches!(&trouble, Some(PodTrouble::Failing { message }) if message.contains("OOMKilled"));
+            assert_eq!(names_it, fails, "{state} after {last}: {trouble:?}");
+        }
+    }
+
+    #[test]
     fn a_pod_is_down_if_no_kubelet_can_report_it_and_not_if_it_is_merely_not_ready() {
         let (since, due) = ("2026-11-23T06:00:00Z", "2026-11-23T05:00:00Z");
         let condition = |type_: &str, status: &str, reason: Option<&str>| serde_json::json!({"type": type_, "status": status, "reason": reason, "lastTransitionTime": since});
@@ -723,29 +648,6 @@ mod tests {
             let view = PodView::from_object(&pod, &ClusterNames::new("db", "core")).unwrap();
             assert_eq!(view.down_since, down.map(|time| time.parse().unwrap()), "{why}");
         }
-    }
-
-    #[test]
-    fn a_claim_says_what_it_has_and_how_growing_it_goes() {
-        let view = |status: serde_json::Value| {
-            let claim: PersistentVolumeClaim = serde_json::from_value(
-                serde_json::json!({"metadata": {"name": "data-core-0"}, "status": status}),
-            )
-            .unwrap();
-            VolumeView::from_object(&claim, &ClusterNames::new("db", "core")).unwrap()
-        };
-        let held = |type_: &str| serde_json::json!([{"type": type_, "status": "True", "message": "why"}]);
-        let pending = view(serde_json::json!({
-            "capacity": {"storage": "8Gi"}, "conditions": held("FileSystemResizePending"),
-        }));
-        assert_eq!((pending.capacity.as_deref(), pending.resize), (Some("8Gi"), Resize::FileSystemPending));
-        let failed = view(serde_json::json!({"conditions": held("ControllerResizeError")}));
-        assert_eq!(failed.resize, Resize::Failed { message: "why".to_owned() });
-        let infeasible =
-            view(serde_json::json!({"allocatedResourceStatuses": {"storage": "ControllerResizeInfeasible"}}));
-        assert!(matches!(infeasible.resize, Resize::Failed { .. }));
-        assert_eq!(view(serde_json::json!({"conditions": held("Resizing")})).resize, Resize::Growing);
-        assert_eq!(view(serde_json::json!({})).resize, Resize::Silent);
     }
 
     #[test]
