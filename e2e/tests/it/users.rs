@@ -3,10 +3,11 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::{Context, Result, ensure};
 use e2e::{
     authority::Authority,
-    cluster::Cluster,
+    cluster::{Cluster, HEAL_LIMIT},
     manifests,
     member::{ClientTls, Member},
     scenario::Scenario,
+    trial::Trial,
     wait::{Seen, until},
 };
 use kvnode_proto::{
@@ -35,13 +36,24 @@ const TENANT: &str = "shop";
 /// with what its Secret has.
 async fn connected(scenario: &Scenario, lines: &[&str]) -> Result<(Cluster, Member)> {
     let cluster = Cluster::applied_with(scenario, "core", 1, &["auth: {}"]).await?;
-    let enabled = ["wait", "--for=jsonpath={.status.auth.enabled}=true", "etcdcluster/core", "--timeout=60s"];
-    scenario.kubectl(&enabled).await?;
-    scenario.apply(&manifests::with_spec(USER, lines)).await?;
-    scenario.kubectl(&["wait", "--for=condition=Ready", "etcduser/orders", "--timeout=60s"]).await?;
-    let tls = ClientTls::from_secret(&cluster.secrets, "orders-etcd").await?;
-    let member = Member::connect(&cluster.pods, &cluster.pods.get("core-0").await?, &tls).await?;
+    authentication_is(&cluster, "true").await?;
+    let member = as_user(&cluster, lines).await?;
     Ok((cluster, member))
+}
+
+/// Waits until `status.auth.enabled` has this value.
+pub(crate) async fn authentication_is(cluster: &Cluster, enabled: &str) -> Result<()> {
+    let condition = format!("--for=jsonpath={{.status.auth.enabled}}={enabled}");
+    cluster.kubectl(&["wait", &condition, "etcdcluster/core", "--timeout=120s"]).await?;
+    Ok(())
+}
+
+/// Makes the user of the sample with further lines of spec, and connects with what its Secret has.
+async fn as_user(cluster: &Cluster, lines: &[&str]) -> Result<Member> {
+    cluster.apply(&manifests::with_spec(USER, lines)).await?;
+    cluster.kubectl(&["wait", "--for=condition=Ready", "etcduser/orders", "--timeout=60s"]).await?;
+    let tls = ClientTls::from_secret(&cluster.secrets, "orders-etcd").await?;
+    Member::connect(&cluster.pods, &cluster.pods.get("core-0").await?, &tls).await
 }
 
 /// What a member makes of a write. One that users and roles changed under is made again, as etcd's clients do.
@@ -78,6 +90,41 @@ fn a_user_writes_its_own_keys_alone_and_none_once_it_is_deleted() {
         let answer = put(&member, "/orders/1", None).await?;
         ensure!(answer == Code::PermissionDenied, "the user is gone, and a write ended with {answer:?}");
         kamaji_has_a_tenant(scenario, &cluster).await
+    });
+}
+
+/// What a request is told that is under way while authentication is switched on, or off. etcd refuses it in the same words.
+const OVERTAKEN: [&str; 2] = ["etcdserver: user name is empty", "etcdserver: revision of auth store is old"];
+
+/// Each of the writer's four clients has one request under way at each of the two moments.
+const OVERTAKEN_MAX: u64 = 8;
+
+#[test]
+fn authentication_is_switched_on_and_off_under_writes_and_locks_no_client_out() {
+    Scenario::run("auth_switched", async |scenario| {
+        let mut trial = Trial::begin(scenario, 1).await?;
+        let orders = as_user(&trial.cluster, &[]).await?;
+        for (enabled, elsewhere) in [("true", Code::PermissionDenied), ("false", Code::Ok)] {
+            trial.cluster.patch_spec(&format!(r#"{{"auth":{{"enabled":{enabled}}}}}"#)).await?;
+            authentication_is(&trial.cluster, enabled).await?;
+            for (key, expected) in [("/orders/1", Code::Ok), ("/others/1", elsewhere)] {
+                let answer = put(&orders, key, None).await?;
+                ensure!(
+                    answer == expected,
+                    "enabled is {enabled}, and a write to {key} ended with {answer:?}"
+                );
+            }
+            trial.serves().await?;
+            trial.cluster.wait_ready(HEAL_LIMIT).await?;
+        }
+        let outcome = trial.end().await?;
+        let (failed, failures) = (outcome.report.failed, &outcome.report.failures);
+        let was_overtaken = |failure: &String| OVERTAKEN.iter().any(|words| failure.ends_with(words));
+        ensure!(
+            failed <= OVERTAKEN_MAX && failures.iter().all(was_overtaken),
+            "requests failed: {failures:#?}"
+        );
+        outcome.kept_serving()
     });
 }
 
