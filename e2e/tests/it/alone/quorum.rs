@@ -3,12 +3,15 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use e2e::{
     cluster::{Cluster, HEAL_LIMIT},
-    fault::PodsAway,
+    fault::{self, PodsAway},
     scenario::Scenario,
     trial::Trial,
     wait::{Seen, until},
 };
-use kvnode_proto::etcdserverpb::{PutRequest, RangeRequest};
+use kvnode_proto::etcdserverpb::{
+    RangeRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
+};
+use tokio_stream::StreamExt;
 use tonic::Code;
 
 /// How long quorum stays lost. Whatever the operator may do wrong, it does soon.
@@ -53,43 +56,82 @@ async fn recovery(cluster: &Cluster, field: &str, will_do: impl Fn(&str) -> bool
 #[test]
 fn a_cluster_whose_quorum_is_lost_for_good_goes_on_from_one_member() {
     Scenario::run_alone("quorum_recovered", async |scenario| {
-        let cluster = Cluster::applied(scenario, "core", 3).await?;
-        let mut kv = cluster.member("core-0").await?.kv();
-        kv.put(PutRequest { key: "kept".into(), value: "here".into(), ..PutRequest::default() }).await?;
-        let read = kv.range(RangeRequest { key: "kept".into(), ..RangeRequest::default() }).await?;
-        let before = read.into_inner().header.context("an answer has a header")?.revision;
+        let mut trial = Trial::begin(scenario, 3).await?;
+        let cluster = trial.cluster.clone();
+        // The survivor leads until the quorum is lost, so its log has every write that was acknowledged.
+        fault::operate_with(&cluster, "lead", "MoveLeader", &["member: core-0"]).await?;
         let volumes = [volume(&cluster, "core-1").await?, volume(&cluster, "core-2").await?];
         let away = PodsAway::send(&cluster, ["core-1", "core-2"].map(str::to_owned)).await;
         let recovered = async {
             cluster.wait_condition("Available", "False", HEAL_LIMIT).await?;
-            let manifest = "apiVersion: kvnode.io/v1alpha1\nkind: EtcdOperation\nmetadata: {name: recover}\n\
-                            spec: {type: RecoverQuorum, clusterRef: {name: core}}\n";
-            cluster.apply(manifest).await?;
-            let token = recovery(&cluster, "evidence.token", |token| !token.is_empty()).await?;
-            let confirm = format!("{{\"spec\":{{\"confirm\":\"{token}\"}}}}");
-            cluster.kubectl(&["patch", "etcdoperation", "recover", "--type=merge", "-p", &confirm]).await?;
-            // It serves again while the others are still away.
-            cluster.wait_condition("Available", "True", HEAL_LIMIT).await
+            begin_recovery(&cluster).await?;
+            fault::kill_operator(scenario).await?;
+            // It serves again while the nodes of the others are still closed.
+            cluster.wait_condition("Available", "True", HEAL_LIMIT).await?;
+            trial.serves().await
         };
         let recovered = recovered.await;
         away.come_back(&cluster).await?;
         recovered?;
         recovery(&cluster, "phase", |phase| phase == "Succeeded").await?;
-        cluster.wait_ready(HEAL_LIMIT).await?;
-        let mut kv = cluster.member("core-2").await?.kv();
-        let found = kv.range(RangeRequest { key: "kept".into(), ..RangeRequest::default() }).await?;
-        let found = found.into_inner();
-        ensure!(found.count == 1, "what core-0 had is lost");
-        let after = found.header.context("an answer has a header")?.revision;
-        ensure!(after >= before + REVISIONS_LEFT_OUT, "the revision went from {before} to {after}");
-        let old = kv.range(RangeRequest { key: "kept".into(), revision: before, ..RangeRequest::default() });
-        let refusal = old.await.err().map(|refusal| refusal.code());
-        ensure!(refusal == Some(Code::OutOfRange), "revision {before} is answered with {refusal:?}");
+        trial.heals().await?;
+        let before = recovery(&cluster, "evidence.members[0].revision", |found| !found.is_empty()).await?;
+        fools_no_client(&cluster, before.parse().context("read the survivor's revision")?).await?;
         for volume in &volumes {
             is_set_aside(&cluster, volume).await?;
         }
+        trial.end().await?;
         Ok(())
     });
+}
+
+/// Asks for a recovery and confirms its evidence, again if that changes, until the recovery has begun.
+async fn begin_recovery(cluster: &Cluster) -> Result<()> {
+    let manifest = "apiVersion: kvnode.io/v1alpha1\nkind: EtcdOperation\nmetadata: {name: recover}\n\
+                    spec: {type: RecoverQuorum, clusterRef: {name: core}}\n";
+    cluster.apply(manifest).await?;
+    let fields = "jsonpath={.status.evidence.token} {.status.startedAt}";
+    until("the recovery to begin", HEAL_LIMIT, async || {
+        let found = cluster.kubectl(&["get", "etcdoperation", "recover", "-o", fields]).await?;
+        let token = match found.split_whitespace().collect::<Vec<_>>()[..] {
+            [_, _] => return Ok(Seen::Done(())),
+            [token] => token,
+            _ => return Ok(Seen::NotYet("it has no evidence".to_owned())),
+        };
+        let confirm = format!("{{\"spec\":{{\"confirm\":\"{token}\"}}}}");
+        cluster.kubectl(&["patch", "etcdoperation", "recover", "--type=merge", "-p", &confirm]).await?;
+        Ok(Seen::NotYet(format!("{token} is confirmed")))
+    })
+    .await
+}
+
+/// The revision has gone up. A client that has seen the last one of before can neither read at it nor go on watching from it.
+async fn fools_no_client(cluster: &Cluster, before: i64) -> Result<()> {
+    let member = cluster.member("core-2").await?;
+    let at = |revision| RangeRequest { key: "any".into(), revision, ..RangeRequest::default() };
+    let after =
+        member.kv().range(at(0)).await?.into_inner().header.context("an answer has a header")?.revision;
+    ensure!(after >= before + REVISIONS_LEFT_OUT, "the revision went from {before} to {after}");
+    let refusal = member.kv().range(at(before)).await.err().map(|refusal| refusal.code());
+    ensure!(refusal == Some(Code::OutOfRange), "revision {before} is answered with {refusal:?}");
+
+    let all = WatchCreateRequest {
+        key: vec![0].into(),
+        range_end: vec![0].into(),
+        start_revision: before + 1,
+        ..WatchCreateRequest::default()
+    };
+    let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(all)) };
+    let requests = tokio_stream::iter([request]).chain(tokio_stream::pending());
+    let answers = member.watch().watch(requests).await?.into_inner();
+    let mut news = answers.filter(|answer| !answer.as_ref().is_ok_and(|it| it.created && !it.canceled));
+    let told = tokio::time::timeout(HEAL_LIMIT, news.next()).await.context("the watch says nothing")?;
+    let told = told.context("the watch has ended")??;
+    ensure!(
+        told.canceled && told.compact_revision >= before + REVISIONS_LEFT_OUT && told.events.is_empty(),
+        "a watcher that has seen revision {before} is told {told:?}"
+    );
+    Ok(())
 }
 
 /// The PersistentVolume of a member.
