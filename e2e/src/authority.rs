@@ -14,7 +14,13 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
+    /// The year at whose beginning the certificates that it signs end.
+    end_year: i32,
 }
+
+/// Years that no clock of a test shows.
+const LONG_AGO: i32 = 2000;
+const FAR_AWAY: i32 = 4096;
 
 impl Authority {
     /// Makes one.
@@ -24,11 +30,11 @@ impl Authority {
         params.distinguished_name.push(DnType::CommonName, "company");
         let key = KeyPair::generate()?;
         let pem = params.self_signed(&key)?.pem();
-        Ok(Self { issuer: Issuer::new(params, key), pem })
+        Ok(Self { issuer: Issuer::new(params, key), pem, end_year: FAR_AWAY })
     }
 
-    /// The one whose certificate and key a Secret has as `ca.crt` and `ca.key`.
-    pub async fn from_secret(secrets: &Api<Secret>, name: &str) -> Result<Self> {
+    /// The one whose certificate and key a Secret has as `ca.crt` and under `private_key`.
+    pub async fn from_secret(secrets: &Api<Secret>, name: &str, private_key: &str) -> Result<Self> {
         let secret = secrets.get(name).await.with_context(|| format!("get Secret {name}"))?;
         let data = secret.data.unwrap_or_default();
         let text = |key: &str| {
@@ -36,7 +42,14 @@ impl Authority {
             anyhow::Ok(String::from_utf8_lossy(&value.0).into_owned())
         };
         let pem = text("ca.crt")?;
-        Ok(Self { issuer: Issuer::from_ca_cert_pem(&pem, KeyPair::from_pem(&text("ca.key")?)?)?, pem })
+        let issuer = Issuer::from_ca_cert_pem(&pem, KeyPair::from_pem(&text(private_key)?)?)?;
+        Ok(Self { issuer, pem, end_year: FAR_AWAY })
+    }
+
+    /// The same authority, which signs certificates that have expired.
+    #[must_use]
+    pub fn long_ago(self) -> Self {
+        Self { end_year: LONG_AGO, ..self }
     }
 
     /// What its clients trust, as PEM.
@@ -56,6 +69,7 @@ impl Authority {
     ) -> Result<()> {
         let mut params = CertificateParams::new(names)?;
         params.distinguished_name.push(DnType::CommonName, common_name);
+        params.not_after = rcgen::date_time_ymd(self.end_year, 1, 1);
         let key = KeyPair::generate()?;
         let certificate = params.signed_by(&key, &self.issuer)?;
         let data = [("ca.crt", self.pem()), ("tls.crt", certificate.pem()), ("tls.key", key.serialize_pem())];

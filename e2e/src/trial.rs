@@ -74,7 +74,12 @@ impl<'a> Trial<'a> {
 
     /// Writes go on.
     pub async fn serves(&mut self) -> Result<()> {
-        self.writer.acknowledged_more(WRITES, WRITES_LIMIT).await
+        self.serves_within(WRITES_LIMIT).await
+    }
+
+    /// Like [`Self::serves`].
+    pub async fn serves_within(&mut self, limit: Duration) -> Result<()> {
+        self.writer.acknowledged_more(WRITES, limit).await
     }
 
     /// Waits until the cluster is whole again and serves, and gives how long that took.

@@ -1,14 +1,18 @@
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use e2e::{
-    cluster::Cluster,
+    authority::Authority,
+    cluster::{Cluster, HEAL_LIMIT},
+    fault,
     member::{ClientTls, ask_peer_port},
     scenario::Scenario,
     trial::Trial,
     wait::{Seen, until},
     writer::Connections,
 };
+
+use crate::tls::uids;
 
 /// The operator lets new trust spread for five minutes before it shows what the new authority signed.
 const ROTATION_LIMIT: Duration = Duration::from_secs(480);
@@ -52,6 +56,62 @@ async fn changed(cluster: &Cluster, secret: &str, before: &[u8], limit: Duration
         })
     })
     .await
+}
+
+/// A pause stands for the months in which no operator ran.
+#[test]
+fn expired_certificates_are_replaced_and_the_same_pods_serve_again() {
+    Scenario::run("expired", async |scenario| {
+        let mut trial = Trial::begin(scenario, 3).await?;
+        let cluster = trial.cluster.clone();
+        let ids = cluster.identities().await?;
+        cluster.patch_spec(r#"{"paused":true}"#).await?;
+        let paused =
+            ["wait", "--for=jsonpath={.status.summary}=Paused", "etcdcluster/core", "--timeout=120s"];
+        scenario.kubectl(&paused).await?;
+        expire(&cluster).await?;
+        // An open connection outlives its certificate, and a new pod has the Secrets as they are now.
+        fault::delete_all_pods(&cluster).await?;
+        for pod in cluster.pod_names() {
+            until(&format!("{pod} to show an expired certificate"), HEAL_LIMIT, async || {
+                let refusal = cluster.member(&pod).await.err().context("it is accepted")?;
+                let refusal = format!("{refusal:#}");
+                Ok(if refusal.contains("certificate expired") {
+                    Seen::Done(())
+                } else {
+                    Seen::NotYet(refusal)
+                })
+            })
+            .await?;
+        }
+        cluster.wait_condition("TLSReady", "False", HEAL_LIMIT).await?;
+        let pods = uids(&cluster).await?;
+
+        cluster.patch_spec(r#"{"paused":false}"#).await?;
+        // Kubelets take up to two minutes to bring the new Secrets to the members and to the writer.
+        trial.serves_within(HEAL_LIMIT).await?;
+        trial.heals().await?;
+        ensure!(uids(&cluster).await? == pods, "a pod was made anew");
+        ensure!(cluster.identities().await? == ids, "a member is another one now");
+        trial.end().await?;
+        Ok(())
+    });
+}
+
+/// Gives members, clients and the operator certificates of the cluster's own authorities that have expired.
+async fn expire(cluster: &Cluster) -> Result<()> {
+    let members = format!("*.core-peers.{}.svc", cluster.namespace);
+    let names = [members, "core-client".to_owned(), "localhost".to_owned()];
+    for (authority, secret, user) in [
+        ("core-ca", "core-server-tls", "core-client"),
+        ("core-ca", "core-client-tls", "core-client"),
+        ("core-ca", "core-operator-tls", "root"),
+        ("core-peer-authority", "core-peer-tls", "core-peers"),
+    ] {
+        let authority = Authority::from_secret(&cluster.secrets, authority, "tls.key").await?.long_ago();
+        authority.sign(&cluster.secrets, secret, user, &names, BTreeMap::new()).await?;
+    }
+    Ok(())
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn certificates_of_the_operator_give_way_to_others_and_come_back_under_writes() 
     });
 }
 
-async fn uids(cluster: &Cluster) -> Result<Vec<String>> {
+pub(crate) async fn uids(cluster: &Cluster) -> Result<Vec<String>> {
     let mut uids = Vec::new();
     for pod in cluster.pod_names() {
         uids.push(cluster.pod_uid(&pod).await?);

@@ -149,7 +149,7 @@ async fn kamaji_has_a_tenant(scenario: &Scenario, cluster: &Cluster) -> Result<(
     .await?;
 
     // Kamaji signs the certificate of the tenant's API server itself.
-    let authority = Authority::from_secret(&cluster.secrets, "tenants-etcd").await?;
+    let authority = Authority::from_secret(&cluster.secrets, "tenants-etcd", "ca.key").await?;
     authority.sign(&cluster.secrets, "tenant", TENANT, &[], BTreeMap::new()).await?;
     let tenant = connect("tenant").await?;
     let own = format!("{key}pods/a");
