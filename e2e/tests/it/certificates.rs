@@ -42,7 +42,7 @@ fn clients_that_trust_the_published_bundle_notice_no_rotation() {
     });
 }
 
-async fn certificate(cluster: &Cluster, secret: &str) -> Result<Vec<u8>> {
+pub(crate) async fn certificate(cluster: &Cluster, secret: &str) -> Result<Vec<u8>> {
     let data = cluster.secrets.get(secret).await?.data.unwrap_or_default();
     Ok(data.get("tls.crt").map(|bytes| bytes.0.clone()).unwrap_or_default())
 }

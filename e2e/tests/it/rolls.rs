@@ -11,6 +11,8 @@ use e2e::{
 use kvnode_proto::etcdserverpb::RangeRequest;
 use tonic::Code;
 
+use crate::certificates::certificate;
+
 /// Changes the spec and waits until every pod is another one.
 pub(crate) async fn rolls(trial: &mut Trial<'_>, spec: &str) -> Result<()> {
     let before = trial.cluster.identities().await?;
@@ -80,6 +82,8 @@ fn operations_are_carried_out_under_writes() {
         ensure!(trial.cluster.identities().await? == ids, "an operation replaced a member");
         ran_by_its_schedule(&trial.cluster).await?;
         compacts(&trial.cluster).await?;
+        // The member that joins afterwards has the new certificates.
+        rotates(&trial.cluster).await?;
         fault::operate_with(&trial.cluster, "replace", "ReplaceMember", &["member: core-1"]).await?;
         trial.heals().await?;
         let now = trial.cluster.identities().await?;
@@ -123,5 +127,20 @@ async fn compacts(cluster: &Cluster) -> Result<()> {
     fault::operate_with(cluster, "compact", "Compact", &["compact: {revision: 2}"]).await?;
     let refusals = [read(1).await?, read(2).await?];
     ensure!(refusals == [Some(Code::OutOfRange), None], "revisions 1 and 2 are answered with {refusals:?}");
+    Ok(())
+}
+
+/// Has all certificates issued anew by the same authorities.
+async fn rotates(cluster: &Cluster) -> Result<()> {
+    let mut before = Vec::new();
+    for secret in ["core-server-tls", "core-peer-tls", "core-client-tls", "core-operator-tls"] {
+        before.push((secret, certificate(cluster, secret).await?));
+    }
+    let authority = cluster.client_ca().await?;
+    fault::operate(cluster, "rotate", "RotateCertificates").await?;
+    for (secret, former) in before {
+        ensure!(certificate(cluster, secret).await? != former, "Secret {secret} has the former certificate");
+    }
+    ensure!(cluster.client_ca().await? == authority, "clients have to trust another authority");
     Ok(())
 }
