@@ -35,6 +35,11 @@ pub async fn start(scenario: &Scenario) -> Result<()> {
     .await
 }
 
+/// The paths of all stored objects, one in each line.
+pub async fn objects(scenario: &Scenario) -> Result<String> {
+    scenario.kubectl(&["exec", "deployment/s3", "--", "find", &format!("/data/{BUCKET}"), "-type", "f"]).await
+}
+
 /// A Secret as users write it for an S3 store.
 pub fn credentials(name: &str, access: &str, secret: &str) -> String {
     format!(

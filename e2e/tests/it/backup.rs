@@ -187,7 +187,8 @@ fn a_cluster_that_is_made_again_does_not_cost_the_backups_of_the_former_one() {
         });
         ensure!(own || !healthy, "a cluster that was never backed up says that its backups are healthy");
         let trial = Trial::on(scenario, again, Connections::Kept).await?;
-        known.push(newest_ready(scenario, &known).await?);
+        let replaced = newest_ready(scenario, &known).await?;
+        known.push(replaced.clone());
         newest_ready(scenario, &known).await?;
         trial.end().await?;
 
@@ -195,8 +196,22 @@ fn a_cluster_that_is_made_again_does_not_cost_the_backups_of_the_former_one() {
         let restored = Cluster::applied_with(scenario, "restored", 1, &[&source])
             .await
             .with_context(|| format!("restore {good}, the only backup of the former cluster"))?;
-        writer::all_there(&written, &restored).await
+        writer::all_there(&written, &restored).await?;
+        only_one_goes(scenario, &replaced, &good).await
     });
+}
+
+/// Waits until one backup is gone with its stored object, while the object of another stays. Keys have the names of backups.
+async fn only_one_goes(scenario: &Scenario, gone: &str, kept: &str) -> Result<()> {
+    until(&format!("retention to delete {gone} and to keep {kept}"), BACKUP_LIMIT, async || {
+        let (backups, stored) = (names(scenario).await?, store::objects(scenario).await?);
+        let is_gone = !backups.iter().any(|name| name == gone) && !stored.contains(gone);
+        Ok(match is_gone && stored.contains(kept) {
+            true => Seen::Done(()),
+            false => Seen::NotYet(format!("there are {backups:?}, and the store has\n{stored}")),
+        })
+    })
+    .await
 }
 
 async fn names(scenario: &Scenario) -> Result<Vec<String>> {

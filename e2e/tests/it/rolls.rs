@@ -39,12 +39,35 @@ pub(crate) async fn rolls(trial: &mut Trial<'_>, spec: &str) -> Result<()> {
 fn options_resources_and_images_are_rolled_out_under_writes() {
     Scenario::run("rolls", async |scenario| {
         let mut trial = Trial::begin(scenario, 3).await?;
-        rolls(&mut trial, r#"{"options":{"maxTxnOps":256}}"#).await?;
-        rolls(&mut trial, r#"{"resources":{"requests":{"cpu":"120m","memory":"200Mi"}}}"#).await?;
         let next = operator::image_named(operator::NEXT_MEMBER_IMAGE)?;
-        rolls(&mut trial, &format!("{{\"image\":\"{next}\"}}")).await?;
+        let mut early = Vec::new();
+        for spec in [
+            r#"{"options":{"maxTxnOps":256}}"#.to_owned(),
+            r#"{"resources":{"requests":{"cpu":"120m","memory":"200Mi"}}}"#.to_owned(),
+            format!("{{\"image\":\"{next}\"}}"),
+        ] {
+            let look = async || trial.cluster.leader_pod().await.map(Seen::Done);
+            let leader = until("a member to lead", HEAL_LIMIT, look).await?;
+            rolls(&mut trial, &spec).await?;
+            if !is_youngest(&trial.cluster, &leader).await? {
+                early.push(format!("{leader} for {spec}"));
+            }
+        }
+        // On a busy machine an election may bring another leader during one of the rolls.
+        ensure!(early.len() <= 1, "leaders were restarted before their followers: {early:?}");
         trial.end().await?.kept_serving()
     });
+}
+
+/// Whether no member's pod was made after this one.
+async fn is_youngest(cluster: &Cluster, pod: &str) -> Result<bool> {
+    let own = cluster.pods.get(pod).await?.metadata.creation_timestamp;
+    for other in cluster.pod_names() {
+        if cluster.pods.get(&other).await?.metadata.creation_timestamp > own {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 #[test]

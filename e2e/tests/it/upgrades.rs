@@ -82,6 +82,11 @@ fn the_version_before_can_read_the_data_when_the_spec_asks_for_it() {
     Scenario::run("downgrade", async |scenario| {
         let mut trial = Trial::begin(scenario, 3).await?;
         let before = pods(&trial.cluster).await?;
+        for skips in ["3.5", "3.9"] {
+            let refusal = trial.cluster.patch_spec(&format!(r#"{{"version":"{skips}"}}"#)).await.err();
+            let refusal = format!("{:#}", refusal.with_context(|| format!("version {skips} was accepted"))?);
+            ensure!(refusal.contains("one minor version at a time"), "{skips} was refused with: {refusal}");
+        }
         for version in ["3.6", "3.7"] {
             trial.cluster.patch_spec(&format!(r#"{{"version":"{version}"}}"#)).await?;
             until(&format!("all data to be readable for etcd {version}"), HEAL_LIMIT, async || {

@@ -6,11 +6,16 @@ use e2e::{
     manifests,
     scenario::Scenario,
 };
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+
+/// How long the operator's certificates last.
+const CERTIFICATES_LAST: SignedDuration = SignedDuration::from_hours(90 * 24);
 
 #[test]
 fn three_members_are_ready_within_a_minute_on_three_nodes() {
     Scenario::run_alone("ready", async |scenario| {
         e2e::operator::install(&scenario.context).await?;
+        let applied = Timestamp::now();
         scenario.apply(&manifests::cluster("core", 3)).await?;
         let cluster = Cluster::named(scenario, "core", 3);
         cluster.wait_ready(READY_LIMIT).await?;
@@ -29,6 +34,11 @@ fn three_members_are_ready_within_a_minute_on_three_nodes() {
             "no learner is left: {:?}",
             status.members
         );
+        // A day may have ended meanwhile.
+        let ends =
+            [applied, Timestamp::now()].map(|at| (at + CERTIFICATES_LAST).strftime("%Y-%m-%d").to_string());
+        let told = status.certificates_expire.unwrap_or_default();
+        ensure!(ends.contains(&told), "certificates expire on {told:?}, expected was one of {ends:?}");
         table_says_what_a_user_asks(scenario).await?;
         clients_without_a_certificate_are_refused(scenario, &cluster).await
     });
