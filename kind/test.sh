@@ -13,7 +13,8 @@ TOOLS=(etcd etcd-3.6 helm promtool coredns versitygw azurite)
 SEARCHES=(toy::ends search:: clusters_keep_their_promises_in_every_storm)
 # Simulated clusters beside the thousand that are always the same.
 FRESH_SEEDS=200
-LONG_PROMISES=(disks::each operator_killed:: certificates::clients certificates::expired tls::certificates drains::a_cluster nodes:: documents::the_data)
+LONG_PROMISES=(disks::each operator_killed:: certificates::clients certificates::expired tls::certificates drains::a_cluster nodes::
+  documents::the_data api_server::)
 
 # The steps that go on beside the others, with the process that leads each.
 declare -A BESIDE=()

@@ -81,16 +81,26 @@ fn roots(pem: &[u8]) -> Result<RootCertStore> {
 
 /// What a member answers on its peer port to a plain request over TLS; nothing if it closes the connection.
 pub async fn ask_peer_port(pods: &Api<Pod>, pod: &str, host: &str, tls: &ClientTls) -> Result<String> {
-    let mut forward = pods
-        .portforward(pod, &[PEER_PORT])
-        .await
-        .with_context(|| format!("forward the peer port of {pod}"))?;
-    let stream = forward.take_stream(PEER_PORT).context("the forwarded stream is taken once")?;
+    let request = format!("GET /members HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");
+    ask_port(pods, pod, PEER_PORT, host, tls, &request).await
+}
+
+/// What a pod answers to a whole request of HTTP/1.1 over TLS, or else why there is no answer.
+pub async fn ask_port(
+    pods: &Api<Pod>,
+    pod: &str,
+    port: u16,
+    host: &str,
+    tls: &ClientTls,
+    request: &str,
+) -> Result<String> {
+    let mut forward =
+        pods.portforward(pod, &[port]).await.with_context(|| format!("forward port {port} of {pod}"))?;
+    let stream = forward.take_stream(port).context("the forwarded stream is taken once")?;
     let server = ServerName::try_from(host.to_owned()).with_context(|| format!("{host} is a name"))?;
     let mut answer = Vec::new();
     let asked = async {
         let mut stream = TlsConnector::from(tls.0.clone()).connect(server, stream).await?;
-        let request = format!("GET /members HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await?;
         stream.read_to_end(&mut answer).await
     };

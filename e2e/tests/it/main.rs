@@ -6,6 +6,7 @@ mod alone;
 
 mod access;
 mod adoption;
+mod api_server;
 mod backup;
 mod bad_input;
 mod certificates;
