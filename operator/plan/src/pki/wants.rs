@@ -10,8 +10,8 @@
 //! ```
 //! A step is taken once what was written before it has reached all that use it. Members say themselves which certificates they
 //! use, and the operator knows of each `EtcdUser` whether its certificate follows. Of other clients nothing is known, so there is a
-//! time as well. How far a change is, the Secrets tell: it can be taken back at any step, and a Secret that does not serve any more
-//! is written at once.
+//! time as well. The last step also waits for the operator's own handshake with each member. How far a change is, the Secrets tell:
+//! it can be taken back at any step, and a Secret that does not serve any more is written at once.
 //!
 //! The `ca.crt` of the server's Secret says whom members let in, and those of the others whom clients take for a member. They
 //! differ where cert-manager signs for servers.
@@ -35,6 +35,7 @@ use super::{IssueRequest, ReadyCertificate, Role, Source};
 use crate::facts::Facts;
 use crate::limits;
 use crate::observed::{ContainerState, Observed, PodView, owner_uid};
+use crate::reading::Reading;
 use crate::resources::{Component, metadata};
 use crate::user::is_left_behind;
 use crate::validate::ValidatedCluster;
@@ -414,6 +415,17 @@ fn spreads(
             true => Pending::Else(format!("{name} has an image that tells which certificates it uses")),
             false => Pending::Member(name),
         });
+    }
+    // The operator connects anew whenever its Secret changes, so an answer proves a handshake with the new certificates. Only the
+    // end of trust waits for that: certificates that fail a handshake must not hold up their own replacement.
+    let ends_trust = !is_of_peers && leaves.iter().all(|leaf| leaf.replaced.is_none());
+    let is_silent = |pod: &&PodView| {
+        pod.container != ContainerState::Stopped
+            && matches!(observed.answers.get(&pod.ordinal), Some(Reading::Unreachable { .. }))
+    };
+    if let Some(pod) = facts.pods().filter(is_silent).find(|_| ends_trust) {
+        let name = &pod.reference.name;
+        return Some(Pending::Else(format!("the operator reaches {name} with the new certificates")));
     }
     let mut users = observed.users.iter().filter(|user| !is_of_peers && is_left_behind(user));
     users.next().map(|user| {

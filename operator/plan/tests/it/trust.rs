@@ -264,6 +264,27 @@ fn a_member_that_lags_holds_up_the_change_and_is_named() {
     play.settle();
 }
 
+/// The member's report comes by another port, without TLS, and says that all is well.
+#[test]
+fn the_former_authority_is_trusted_until_the_operator_reaches_each_member_with_the_new_certificates() {
+    let mut play = Play::new();
+    play.world.command("partition 2");
+    play.happen("provided");
+    for _ in 0..20 {
+        play.pass();
+        (0..3).for_each(|ordinal| play.world.bring_secrets(ordinal));
+        play.happen("wait");
+    }
+    let status = play.pass().report.status;
+    let (server, provided) = (&play.world.secrets["core-server-tls"], &play.world.secrets["my-server"]);
+    assert_eq!(part(server, "tls.crt"), part(provided, "tls.crt"), "other certificates may be the cure");
+    assert_eq!(authorities(&part(server, "ca.crt")).len(), 2);
+    let tls = find(&status.conditions, ConditionType::TLSReady).unwrap();
+    assert!(tls.message.contains("until the operator reaches core-2"), "{}", tls.message);
+    play.world.command("heal");
+    play.settle();
+}
+
 /// No operator ran for so long that every certificate ended. Members reach neither each other nor the operator.
 #[test]
 fn a_cluster_whose_certificates_have_all_ended_comes_back_by_itself() {
