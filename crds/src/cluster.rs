@@ -34,6 +34,11 @@ const JOIN_RULE: &str = "!has(self.spec.bootstrap) || !has(self.spec.bootstrap.j
     || (has(self.status) && has(self.status.clusterId)) \
     || (has(self.spec.tls) && has(self.spec.tls.provided) && has(self.spec.tls.provided.peerSecretRef))";
 
+/// Each name is that of a pod which the spec asks for. The pattern of the field says that it ends with '-' and one digit.
+const FENCE_RULE: &str = "!has(self.spec.fencedMembers) || self.spec.fencedMembers.all(m, \
+    m.size() == self.metadata.name.size() + 2 && m.startsWith(self.metadata.name) \
+    && int(m.substring(m.size() - 1)) < self.spec.replicas)";
+
 /// A kvnode cluster: members that speak etcd's v3 API, their volumes, certificates and Services.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[kube(
@@ -75,12 +80,14 @@ const JOIN_RULE: &str = "!has(self.spec.bootstrap) || !has(self.spec.bootstrap.j
     validation = Rule::new("self.metadata.name.size() <= 40").message("the name is too long: pods, Services and Secrets are named after it; use at most 40 characters"),
     validation = Rule::new("self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')").message("the name becomes part of DNS names: start with a letter, use lower-case letters, digits and '-'"),
     validation = Rule::new(VERSION_RULE).message("version goes on by one minor version at a time from the one that the members stand for (status.version): set the next one first"),
+    validation = Rule::new(FENCE_RULE).message("fencedMembers names a member that this cluster is not to have: use the name of one of its pods, and end a fence before its member is scaled away"),
     validation = Rule::new(JOIN_RULE).message("bootstrap.join needs tls.provided.peerSecretRef: peers of the cluster to join have to accept the members' certificates")
 )]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
     validation = Rule::new("!(has(self.version) && has(self.image))").message("set either version or image: for a version the operator chooses the image"),
     validation = Rule::new("has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap || (has(self.bootstrap.join) && has(oldSelf.bootstrap.join) && self.bootstrap.join.endpoints == oldSelf.bootstrap.join.endpoints && self.bootstrap.join.clientSecretRef == oldSelf.bootstrap.join.clientSecretRef))").message("bootstrap says how the cluster began and cannot be changed, except join.until; create another EtcdCluster to begin otherwise"),
+    validation = Rule::new("!has(self.fencedMembers) || 2 * self.fencedMembers.size() < self.replicas").message("the members that are not fenced have to be a quorum: name fewer than half of replicas in fencedMembers; to stop all members set hibernated"),
     validation = Rule::new("has(self.ipFamilies) == has(oldSelf.ipFamilies) && (!has(self.ipFamilies) || self.ipFamilies[0] == oldSelf.ipFamilies[0])").message("the first of ipFamilies cannot be changed, since Kubernetes keeps it for as long as a Service lives; for a second family set ipFamilyPolicy"),
     validation = Rule::new("!has(self.ipFamilies) || (self.ipFamilies.size() == 2) == (has(self.ipFamilyPolicy) && self.ipFamilyPolicy != 'SingleStack')").message("ipFamilies lists both families with ipFamilyPolicy PreferDualStack or RequireDualStack, and one family otherwise")
 )]
@@ -219,6 +226,17 @@ pub struct EtcdClusterSpec {
     /// names the cluster, a backup is made first. What else is changed of members and volumes waits until they are awake.
     #[serde(default)]
     pub hibernated: bool,
+
+    /// Members that are not to run, by the names of their pods; fewer than half of `replicas`. Each keeps its volume and stays on the
+    /// member list, and the operator does not replace it. It is stopped only while the others are a quorum, and it starts again when
+    /// you take its name out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 3),
+        inner(length(min = 3, max = 42), regex(pattern = r"^[a-z][-a-z0-9]*-[0-6]$"))
+    )]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub fenced_members: Vec<String>,
 }
 
 /// The volume of each member, and what to do before there is no room any more.
@@ -580,7 +598,7 @@ pub struct EtcdClusterStatus {
     /// `metadata.generation` this status is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Ready, Available, Progressing, Degraded, TLSReady, BackupHealthy, SpaceLow, UpdateAvailable, Hibernated, Stalled.
+    /// Ready, Available, Progressing, Degraded, TLSReady, BackupHealthy, SpaceLow, UpdateAvailable, Hibernated, Fenced, Stalled.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
@@ -683,6 +701,8 @@ pub enum MemberRole {
     Joining,
     /// Does not run, since the cluster hibernates or is only waking.
     Hibernated,
+    /// Does not run, since `spec.fencedMembers` names it.
+    Fenced,
     /// Cannot be reached.
     Unknown,
 }

@@ -10,7 +10,7 @@ use crate::units::bounded;
 pub const MESSAGE_MAX: usize = 1024;
 
 /// What a condition is about. Each is a state: `True` is the wished-for value except for `Progressing`, `Degraded`, `Stalled`,
-/// `SpaceLow` and `UpdateAvailable`, where `False` is, and `Hibernated`, where the spec says.
+/// `SpaceLow` and `UpdateAvailable`, where `False` is, and `Hibernated` and `Fenced`, where the spec says.
 ///
 /// Helm, Flux and other tools judge an object by the rules of kstatus: it is under way until `Ready` is `True` for the newest
 /// generation, and has failed if `Stalled` is. They know a condition `Reconciling`, too, which would only repeat that `Ready` is
@@ -37,13 +37,15 @@ pub enum ConditionType {
     UpdateAvailable,
     /// No member runs, as the spec asks. It is there once that was asked for.
     Hibernated,
+    /// No member runs that `spec.fencedMembers` names. It is there once that named one.
+    Fenced,
     /// The operator gave up, or has waited for longer than it should: a human has to help. It is there once that was so.
     Stalled,
 }
 
 impl ConditionType {
     /// Every type, in the order status lists them.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Ready,
         Self::Available,
         Self::Progressing,
@@ -53,6 +55,7 @@ impl ConditionType {
         Self::SpaceLow,
         Self::UpdateAvailable,
         Self::Hibernated,
+        Self::Fenced,
         Self::Stalled,
     ];
 
@@ -68,6 +71,7 @@ impl ConditionType {
             Self::SpaceLow => "SpaceLow",
             Self::UpdateAvailable => "UpdateAvailable",
             Self::Hibernated => "Hibernated",
+            Self::Fenced => "Fenced",
             Self::Stalled => "Stalled",
         }
     }

@@ -33,6 +33,9 @@ pub const TEMPLATE_ANNOTATION: &str = "kvnode.io/template";
 /// Annotation on a StatefulSet whose members were put to sleep: how many pods it runs when they are awake. It is there until
 /// they are back.
 pub const HIBERNATED_ANNOTATION: &str = "kvnode.io/hibernated";
+/// Scheduling gate in the members' pod template, with the ordinal of a fenced member at its end. It keeps that member's pod from
+/// every node, and the operator takes it off all other pods.
+pub const FENCE_GATE_PREFIX: &str = "kvnode.io/fence-";
 /// Annotation on an `EtcdCluster`: a new value restarts every member, one at a time, leader last.
 pub const RESTARTED_AT_ANNOTATION: &str = "kvnode.io/restartedAt";
 /// Annotation on an `EtcdCluster`: certificates that were issued before this moment (RFC 3339) are issued anew.

@@ -69,6 +69,12 @@ reasons! {
     Waking: "The members are being started again, with the volumes that they have." => "Wait; the message names what for.",
     Awake: "The cluster does not hibernate any more." => "Nothing.",
 
+    // Fencing.
+    Fencing: "A member that spec.fencedMembers names is being stopped." => "Wait. If the cluster is paused, end the pause.",
+    Fenced: "A member does not run, as spec.fencedMembers asks. It keeps its volume and stays on the member list." => "Take its name out of spec.fencedMembers to start it again.",
+    FenceRefused: "A member that spec.fencedMembers names is not stopped, since that could cost quorum." => "Bring back the members that the message names, or take the name out of spec.fencedMembers.",
+    Unfenced: "A fence has ended, and its member may run again." => "Nothing.",
+
     // What a cluster waits for.
     WaitingForPod: "A pod does not exist, does not run yet, or does not pass its readiness probe." => "See the pod's events.",
     ImagePullFailed: "An image cannot be pulled." => "Correct spec.image or spec.imagePullSecrets, or make the registry reachable.",

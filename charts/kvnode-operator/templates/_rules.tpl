@@ -64,7 +64,7 @@ test compares the rules with operator/src/controller/rights.rs, another one writ
 - apiGroups: [cert-manager.io]
   resources: [certificates]
   verbs: [get, list, create, patch]
-# Pods are watched (list, watch), get their tickets by annotation (patch), and are deleted one at a time to be made anew (delete).
+# Pods are watched (list, watch), get their tickets by annotation and lose the gates of fences (patch), and are deleted one at a time to be made anew (delete).
 - apiGroups: [""]
   resources: [pods]
   verbs: [list, watch, patch, delete]

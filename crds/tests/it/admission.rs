@@ -61,6 +61,20 @@ fn clusters_have_an_odd_number_of_members() {
 }
 
 #[test]
+fn only_a_minority_of_a_clusters_own_members_is_fenced() {
+    let fenced =
+        |replicas: i32, names: &[&str]| cluster(json!({"replicas": replicas, "fencedMembers": names}));
+    accepts("EtcdCluster", fenced(1, &[]), None);
+    accepts("EtcdCluster", fenced(3, &["core-2"]), None);
+    accepts("EtcdCluster", fenced(5, &["core-4", "core-0"]), None);
+    refuses("EtcdCluster", fenced(1, &["core-0"]), None, "fewer than half");
+    refuses("EtcdCluster", fenced(3, &["core-0", "core-1"]), None, "fewer than half");
+    for name in ["core-3", "care-1", "core-a-1", "c-1"] {
+        refuses("EtcdCluster", fenced(3, &[name]), None, "the name of one of its pods");
+    }
+}
+
+#[test]
 fn a_storage_size_can_be_taken_back_and_its_class_stays() {
     let size = |size: &str| cluster(json!({"storage": {"size": size}}));
     accepts("EtcdCluster", size("16Gi"), Some(size("8Gi")));

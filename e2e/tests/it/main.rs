@@ -12,6 +12,7 @@ mod bad_input;
 mod certificates;
 mod deletion;
 mod disks;
+mod fencing;
 mod hibernation;
 mod isolation;
 mod leader;

@@ -97,6 +97,10 @@ pub enum ClusterCommand {
     Hibernate(WorkArgs),
     /// Wake the members of a hibernating cluster.
     Wake(WorkArgs),
+    /// Keep one member from running; it keeps its volume and stays a member.
+    Fence(FenceArgs),
+    /// Start a fenced member again.
+    Unfence(FenceArgs),
     /// Run etcdctl against a cluster, with endpoint and certificates set.
     Etcdctl(EtcdctlArgs),
     /// Pack what a bug report needs into one file, without values of Secrets.
@@ -198,6 +202,16 @@ pub struct MoveLeaderArgs {
     /// The member that shall lead. Default: any healthy follower.
     #[arg(long, value_name = "MEMBER")]
     pub to: Option<String>,
+}
+
+/// Flags of `fence` and `unfence`.
+#[derive(Clone, Debug, Args)]
+pub struct FenceArgs {
+    /// Which cluster, and how.
+    #[command(flatten)]
+    pub work: WorkArgs,
+    /// Name of the member's pod.
+    pub member: String,
 }
 
 /// Flags of `pause` and `resume`.

@@ -91,6 +91,8 @@ pub async fn dispatch(kubernetes: &Kubernetes, command: ClusterCommand) -> Resul
         ClusterCommand::Resume(args) => change::pause(kubernetes, &args, Wish::Resume).await,
         ClusterCommand::Hibernate(args) => change::hibernate(kubernetes, &args, Wish::Hibernate).await,
         ClusterCommand::Wake(args) => change::hibernate(kubernetes, &args, Wish::Wake).await,
+        ClusterCommand::Fence(args) => change::fence(kubernetes, &args).await,
+        ClusterCommand::Unfence(args) => change::unfence(kubernetes, &args).await,
         ClusterCommand::Etcdctl(args) => etcdctl::run(kubernetes, &args).await,
         ClusterCommand::Report(args) => report::run(kubernetes, &args).await,
     }

@@ -71,6 +71,16 @@ pub enum Action {
     MoveLeader { from: MemberRef, to: MemberRef },
     /// Delete a pod whose template changed, so that the StatefulSet makes it anew. UID precondition.
     DeletePod { pod: PodRef },
+    /// Delete the pod of a member that is to be fenced; the next one has the member's gate. UID precondition.
+    Fence { pod: PodRef },
+    /// Delete a pod that waits at its gate; the next one does not have it. UID precondition.
+    Unfence { pod: PodRef },
+    /// Take the gates of other members' fences off a pod, so that a node can get it.
+    OpenGates {
+        pod: PodRef,
+        /// Scheduling gates that are not the operator's. They stay.
+        left: Vec<String>,
+    },
     /// Take a volume out of the cluster without deleting its data: set the PersistentVolume's reclaim policy to
     /// Retain, delete the claim (UID precondition), mark the volume (`kvnode.io/quarantined`), then delete the pod
     /// that mounts it (UID precondition), if any. A claim whose volume is gone is only deleted. What was done already
@@ -188,7 +198,12 @@ impl Action {
                 without_times(record);
                 clear(expect);
             }
-            Self::AddLearner { pod, .. } | Self::ShowTicket { pod } | Self::DeletePod { pod } => {
+            Self::AddLearner { pod, .. }
+            | Self::ShowTicket { pod }
+            | Self::DeletePod { pod }
+            | Self::Fence { pod }
+            | Self::Unfence { pod }
+            | Self::OpenGates { pod, .. } => {
                 pod.resource_version.clear();
             }
             Self::QuarantineVolume { claim, pod, .. } => {
@@ -250,6 +265,9 @@ impl Action {
             Self::Compact { .. } => (Reason::Compacted, "Compact", None),
             Self::Downgrade { .. } => (Reason::Downgrading, "Downgrade", None),
             Self::DeletePod { pod } => (Reason::PodRestarted, "DeletePod", Related::pod(&pod.name)),
+            Self::Fence { pod } => (Reason::Fencing, "Fence", Related::pod(&pod.name)),
+            Self::Unfence { pod } => (Reason::Unfenced, "Unfence", Related::pod(&pod.name)),
+            Self::OpenGates { pod, .. } => (Reason::WaitingForPod, "OpenGates", Related::pod(&pod.name)),
             Self::QuarantineVolume { claim, .. } => {
                 (Reason::VolumeQuarantined, "QuarantineVolume", Related::claim(&claim.name))
             }
@@ -360,6 +378,9 @@ impl fmt::Display for Action {
             }
             Self::MoveLeader { from, to } => write!(f, "move leadership from {} to {}", from.name, to.name),
             Self::DeletePod { pod } => write!(f, "delete pod {}: its template changed", pod.name),
+            Self::Fence { pod } => write!(f, "delete pod {}: its member is to be fenced", pod.name),
+            Self::Unfence { pod } => write!(f, "delete pod {}: its fence has ended", pod.name),
+            Self::OpenGates { pod, .. } => write!(f, "let pod {} start: it is not fenced", pod.name),
             Self::QuarantineVolume { claim, .. } => {
                 write!(f, "take volume claim {} out of the cluster and keep its volume", claim.name)
             }

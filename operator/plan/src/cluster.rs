@@ -15,6 +15,7 @@ use crate::canary;
 use crate::downgrade;
 use crate::drain;
 use crate::facts::{Facts, Step};
+use crate::fencing;
 use crate::formation::{self, Stage};
 use crate::hibernation::{self, Hibernation};
 use crate::hold::{self, Hold};
@@ -63,15 +64,16 @@ pub fn plan_cluster_given(
     let tried = tried.map(|held| members.with_pods_of(&held.wanted));
     let made = tried.as_ref().unwrap_or(&members);
     let input = StatefulSetInput { replicas, may_hold_data, existing, members: made };
-    let set = stateful_set(&cluster, &input);
+    let set = fencing::with_gates(&facts, stateful_set(&cluster, &input));
     let unsaved = unsaved(&facts, &stage, hold);
     let obstacle = || hold.and_then(|hold| hold.obstacle(&facts));
     let first = unsaved.as_ref().map(Unsaved::waiting).or_else(obstacle);
-    let leaves = adoption::leave(&facts);
+    // Neither of these waits for the end of a pause.
+    let urgent = fencing::open_gates(&facts).or_else(|| adoption::leave(&facts));
     let active = cluster.mode == Mode::Active;
-    let acts = active || leaves.is_some();
+    let acts = active || urgent.is_some();
     let step =
-        leaves.unwrap_or_else(|| next_step(&facts, &stage, begin, &certificates, members.hash(), first));
+        urgent.unwrap_or_else(|| next_step(&facts, &stage, begin, &certificates, members.hash(), first));
     let (action, waiting) = match step {
         Step::Act(action) => (Some(action), None),
         Step::Wait(waiting) => (None, Some(waiting)),
@@ -115,6 +117,9 @@ fn next_step(
     hash: &str,
     first: Option<Waiting>,
 ) -> Step {
+    if let lift @ Step::Act(_) = fencing::lift(facts) {
+        return lift;
+    }
     let hibernates = match stage {
         Stage::Formed { .. } => hibernation::step(facts),
         Stage::Blocked | Stage::New | Stage::Restoring { .. } | Stage::Seeding => None,
@@ -188,6 +193,7 @@ fn formed(facts: &Facts<'_>, cluster_id: ClusterId, hash: &str) -> Step {
         .or_act(|| canary::clear_place(facts))
         .or_act(|| quota::step(facts))
         .or_act(|| authentication::step(facts))
+        .or_else(|| fencing::step(facts, &view))
         .or_else(|| members(facts, &view, hash))
         // It comes last: a leader that has handed over is restarted or removed before it could get leadership back.
         .or_act(|| drain::step(facts, &view))
@@ -214,12 +220,13 @@ fn at_rest(facts: &Facts<'_>, view: &ClusterView<'_>, hash: &str) -> Step {
         .or_else(|| volumes::growing(facts).map_or(Step::Rest, Step::Wait))
         .or_else(|| quota::step(facts))
         .or_else(|| authentication::step(facts))
+        .or_else(|| fencing::state(facts).map_or(Step::Rest, Step::Wait))
         .or_else(|| adoption::next(facts, view))
 }
 
-/// What keeps a voter from being well.
+/// What keeps a voter from being well that is to run.
 fn not_well(facts: &Facts<'_>, view: &ClusterView<'_>) -> Option<Waiting> {
-    view.voters().find_map(|(ordinal, member)| {
+    view.voters().filter(|(ordinal, _)| !fencing::is_fenced(facts, *ordinal)).find_map(|(ordinal, member)| {
         let is_ready = facts.pod(ordinal).is_some_and(|pod| pod.ready);
         // How far a voter is behind changes with every look at a busy cluster: it matters before a restart, not at rest.
         facts
@@ -379,6 +386,7 @@ fn recheck(
         (None, Some(Waiting::User { .. } | Waiting::Backup { .. })) => limits::RECHECK_REST,
         // A person goes on, or a member that no watch tells of comes back.
         (None, Some(Waiting::Joining { .. } | Waiting::Beside { .. })) => limits::RECHECK_REST,
+        (None, Some(Waiting::Fence { reason: crds::Reason::Fenced, .. })) => limits::RECHECK_REST,
         // A watch reports the pod when it is created after all.
         (None, Some(Waiting::PodRefused { .. })) => limits::RECHECK_REST,
         (None, Some(_)) => limits::RECHECK_BUSY,

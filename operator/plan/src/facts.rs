@@ -8,6 +8,7 @@ use kvnode_contract::{MemberExit, MemberState, Nonce, Room, bootstrap_member_id,
 use crate::action::{Action, MemberRef, PodEnd};
 use crate::adoption;
 use crate::canary::Canary;
+use crate::fencing;
 use crate::ids::{ClusterId, MemberId, Ordinal};
 use crate::limits;
 use crate::maintenance::Maintenance;
@@ -349,6 +350,9 @@ impl<'a> Facts<'a> {
     /// What keeps the pod of an ordinal from answering, the most telling first.
     pub fn wait_for_pod(&self, ordinal: Ordinal) -> Waiting {
         let name = self.names().pod(ordinal.0);
+        if fencing::is_fenced(self, ordinal) {
+            return fencing::fenced(self, &[ordinal]);
+        }
         if let Some(waiting) = self.wait_for_storage_class(ordinal) {
             return waiting;
         }

@@ -9,6 +9,7 @@
 
 use crate::action::Action;
 use crate::facts::{Facts, Step};
+use crate::fencing;
 use crate::ids::Ordinal;
 use crate::limits;
 use crate::membership;
@@ -107,7 +108,8 @@ fn is_back(facts: &Facts<'_>, ordinal: Ordinal) -> bool {
 /// The first member that is still to come back. `None` once all are there, and also if one of them needs more than patience:
 /// what that is, the usual rules find out.
 fn awaited(facts: &Facts<'_>, pods: u32) -> Option<Ordinal> {
-    let awaited = (0..pods).map(Ordinal).find(|ordinal| !is_back(facts, *ordinal))?;
+    let is_away = |ordinal: &Ordinal| !is_back(facts, *ordinal) && !fencing::holds(facts, *ordinal);
+    let awaited = (0..pods).map(Ordinal).find(is_away)?;
     let is_stuck = facts.refusal().is_some() || facts.pods().any(|pod| needs_more(facts, pod));
     (!is_stuck).then_some(awaited)
 }

@@ -20,6 +20,7 @@ mod downgrade;
 mod drain;
 mod facts;
 pub mod failures;
+mod fencing;
 mod formation;
 mod hibernation;
 mod hold;

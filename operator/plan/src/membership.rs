@@ -17,6 +17,7 @@ use kvnode_contract::{MemberState, Nonce, Ticket};
 use crate::action::{Action, MemberRef, PodEnd, RemovalReason};
 use crate::adoption;
 use crate::facts::{Facts, Step};
+use crate::fencing;
 use crate::formation;
 use crate::hibernation;
 use crate::ids::Ordinal;
@@ -171,7 +172,7 @@ fn disarm(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
 
 /// A volume that cannot serve its member any more is taken out, so that a blank one can take its place.
 fn stale_volume(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
-    for ordinal in (0..facts.places()).map(Ordinal) {
+    for ordinal in (0..facts.places()).map(Ordinal).filter(|o| !fencing::protects(facts, view, *o)) {
         let Some(volume) = facts.volume(ordinal) else { continue };
         let gone = facts.is_gone(ordinal);
         // A claim that is on its way out goes once its pod does; that pod may still have to be told.
@@ -218,8 +219,8 @@ fn is_of_no_member(facts: &Facts<'_>, view: &ClusterView<'_>, ordinal: Ordinal) 
 
 /// A voter that has lost its data may never speak again under its ID: it is removed, and its ordinal joins anew.
 fn lost_member(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
-    let lost =
-        view.voters().find_map(|(ordinal, member)| Some((ordinal, member, loss(facts, ordinal, member)?)));
+    let mut voters = view.voters().filter(|(ordinal, _)| !fencing::protects(facts, view, *ordinal));
+    let lost = voters.find_map(|(ordinal, member)| Some((ordinal, member, loss(facts, ordinal, member)?)));
     let Some((ordinal, member, why)) = lost else { return Step::Rest };
     remove(facts, view, (Some(ordinal), member), why, Keep::Any)
 }

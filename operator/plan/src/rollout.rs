@@ -6,16 +6,17 @@ use jiff::Timestamp;
 
 use crate::action::Action;
 use crate::facts::{Facts, Step};
+use crate::fencing;
 use crate::ids::Ordinal;
 use crate::membership::{Keep, hand_over};
 use crate::observed::{ClusterView, ContainerState, PodPhase, PodTrouble, PodView};
 use crate::safety;
 use crate::waiting::Waiting;
 
-/// All pods but that of a learner which tries another template.
+/// All pods but those of fenced members, and that of a learner which tries another template.
 fn pods<'a>(facts: &Facts<'a>) -> impl Iterator<Item = &'a PodView> + use<'a> {
     let facts = *facts;
-    facts.pods().filter(move |pod| !facts.is_canary(pod.ordinal))
+    facts.pods().filter(move |pod| !facts.is_canary(pod.ordinal) && !fencing::is_fenced(&facts, pod.ordinal))
 }
 
 /// Pods made from another template than the wished-for one, by ordinal.

@@ -6,6 +6,7 @@ use crds::cluster::AutoGrow;
 use crate::action::Action;
 use crate::facts::{Facts, Step};
 use crate::failures::Failure;
+use crate::fencing;
 use crate::formation::SEED;
 use crate::limits;
 use crate::observed::{IdentityView, Resize, VolumePhase, VolumeView};
@@ -224,7 +225,7 @@ fn unfinished<'a>(facts: &Facts<'a>, wanted: u64) -> impl Iterator<Item = &'a Vo
     })
 }
 
-/// Claims that have their volume and whose pod exists, by ordinal: those of former members are left as they are. The first
+/// Claims that have their volume and whose pod exists, by ordinal: those of former and of fenced members are left as they are. The first
 /// one also while a backup is restored to it, for which it may be too small.
 fn by_ordinal<'a>(facts: &Facts<'a>) -> impl Iterator<Item = &'a VolumeView> + use<'a> {
     let facts = *facts;
@@ -233,7 +234,10 @@ fn by_ordinal<'a>(facts: &Facts<'a>) -> impl Iterator<Item = &'a VolumeView> + u
     volumes.into_iter().filter(move |volume| {
         let restored = volume.ordinal == SEED && facts.observed.restore_job.is_some();
         let used = restored || facts.pod(volume.ordinal).is_some();
-        volume.phase == VolumePhase::Bound && !volume.terminating && used
+        volume.phase == VolumePhase::Bound
+            && !volume.terminating
+            && used
+            && !fencing::holds(&facts, volume.ordinal)
     })
 }
 

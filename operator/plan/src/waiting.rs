@@ -105,6 +105,8 @@ pub enum Waiting {
     Joining { message: String, reason: Reason },
     /// The members have joined a cluster as far as they are to, and its former members are still there.
     Beside { former: Vec<String>, until: JoinUntil },
+    /// A member is fenced, or is to be.
+    Fence { message: String, reason: Reason },
     /// The cluster cannot go on without a human.
     Human { message: String, reason: Reason },
 }
@@ -155,6 +157,7 @@ impl Waiting {
             Self::Certificates { reason, .. }
             | Self::RestoreSource { reason, .. }
             | Self::Joining { reason, .. }
+            | Self::Fence { reason, .. }
             | Self::Human { reason, .. } => *reason,
         }
     }
@@ -194,6 +197,7 @@ impl Waiting {
             | Self::Unseen { .. }
             | Self::User { .. }
             | Self::Beside { .. }
+            | Self::Fence { .. }
             | Self::LearnerBehind { .. } => false,
             Self::Restore { failure, .. } | Self::Backup { failure, .. } => failure.is_some(),
             Self::Certificates { reason, .. } => {
@@ -219,6 +223,10 @@ impl Waiting {
     /// What members, volumes, backups and users have not said or done yet.
     fn fmt_unheard(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::MemberStarting { member, error: None } => write!(f, "waiting for {member} to answer"),
+            Self::MemberStarting { member, error: Some(error) } => {
+                write!(f, "waiting for {member} to answer ({error})")
+            }
             Self::Asking { member, unanswered } => write!(
                 f,
                 "{member} waits for an answer of {}, which may know of data that its volume lacks; bring them back or, if \
@@ -308,11 +316,8 @@ impl fmt::Display for Waiting {
             Self::VolumePending { claim } => write!(f, "waiting for volume claim {claim} to be bound"),
             Self::Terminating { object } => write!(f, "waiting for {object} to be gone"),
             Self::Template { set } => write!(f, "waiting for StatefulSet {set} to take the new pod template"),
-            Self::MemberStarting { member, error: None } => write!(f, "waiting for {member} to answer"),
-            Self::MemberStarting { member, error: Some(error) } => {
-                write!(f, "waiting for {member} to answer ({error})")
-            }
-            Self::Asking { .. }
+            Self::MemberStarting { .. }
+            | Self::Asking { .. }
             | Self::UnknownContract { .. }
             | Self::MemberBehind { .. }
             | Self::VolumeGrowing { .. }
@@ -347,6 +352,7 @@ impl fmt::Display for Waiting {
             Self::Certificates { message, .. }
             | Self::RestoreSource { message, .. }
             | Self::Joining { message, .. }
+            | Self::Fence { message, .. }
             | Self::Human { message, .. } => f.write_str(message),
         }
     }

@@ -98,7 +98,7 @@ pub fn trim<K: Kind>(object: &mut K, is_ours: impl FnOnce(&ObjectMeta) -> bool) 
         }
         map.binary_data = None;
     } else if let Some(pod) = object.downcast_mut::<Pod>() {
-        pod.spec = pod.spec.take().map(|spec| PodSpec { node_name: spec.node_name, ..PodSpec::default() });
+        pod.spec = pod.spec.take().map(node_and_gates);
     } else if let Some(claim) = object.downcast_mut::<PersistentVolumeClaim>() {
         claim.spec = claim.spec.take().map(size_and_class);
     } else if let Some(certificate) = object.downcast_mut::<Certificate>() {
@@ -121,6 +121,13 @@ fn keep_our_annotations<K: Kind>(object: &mut K) {
     object.annotations_mut().retain(|key, _| key.starts_with(OURS) && key != TOO_LARGE_ANNOTATION);
 }
 
+/// Where a pod runs, or what keeps it from every node.
+fn node_and_gates(spec: PodSpec) -> PodSpec {
+    let scheduling_gates =
+        spec.scheduling_gates.filter(|gates| text_bytes(gates) <= limits::KEPT_METADATA_BYTES);
+    PodSpec { node_name: spec.node_name, scheduling_gates, ..PodSpec::default() }
+}
+
 /// A claim may describe the volume that it wants at any length; which one it has got is all that counts later.
 fn size_and_class(wanted: PersistentVolumeClaimSpec) -> PersistentVolumeClaimSpec {
     let requests = wanted.resources.and_then(|resources| resources.requests).map(|mut requests| {
@@ -139,7 +146,7 @@ fn cut<K: Kind>(object: &mut K) {
     object.annotations_mut().insert(TOO_LARGE_ANNOTATION.to_owned(), String::new());
     let object: &mut dyn Any = object;
     if let Some(cluster) = object.downcast_mut::<EtcdCluster>() {
-        let EtcdClusterSpec { replicas, storage, tls, bootstrap, paused, hibernated, .. } =
+        let EtcdClusterSpec { replicas, storage, tls, bootstrap, paused, hibernated, fenced_members, .. } =
             std::mem::take(&mut cluster.spec);
         cluster.spec = EtcdClusterSpec {
             replicas,
@@ -148,6 +155,7 @@ fn cut<K: Kind>(object: &mut K) {
             bootstrap,
             paused,
             hibernated,
+            fenced_members,
             ..EtcdClusterSpec::default()
         };
     } else if let Some(backup) = object.downcast_mut::<EtcdBackup>() {

@@ -40,6 +40,7 @@ use crate::lease::Leadership;
 use crate::metrics::Metrics;
 
 mod cert_manager;
+mod fences;
 mod former;
 mod hibernation;
 mod joined;

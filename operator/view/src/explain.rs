@@ -11,7 +11,7 @@ use super::table::{age, plain};
 use super::task::under_way;
 
 /// Conditions, the gravest first. Those that follow from others say the same and are left out then.
-const ORDER: [ConditionType; 10] = [
+const ORDER: [ConditionType; 11] = [
     ConditionType::Degraded,
     ConditionType::Progressing,
     ConditionType::Stalled,
@@ -21,6 +21,7 @@ const ORDER: [ConditionType; 10] = [
     ConditionType::TLSReady,
     ConditionType::BackupHealthy,
     ConditionType::Hibernated,
+    ConditionType::Fenced,
     ConditionType::UpdateAvailable,
 ];
 
@@ -98,6 +99,7 @@ fn is_news(type_: ConditionType, condition: &Condition) -> bool {
             !is(ConditionStatus::True)
         }
         ConditionType::BackupHealthy => is(ConditionStatus::False),
+        ConditionType::Fenced => condition.reason != Reason::Unfenced.as_str(),
         ConditionType::Hibernated
         | ConditionType::SpaceLow
         | ConditionType::Stalled

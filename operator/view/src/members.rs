@@ -117,6 +117,7 @@ const fn role(role: MemberRole) -> &'static str {
         MemberRole::Learner => "Learner",
         MemberRole::Joining => "Joining",
         MemberRole::Hibernated => "Hibernated",
+        MemberRole::Fenced => "Fenced",
         MemberRole::Unknown => "Unknown",
     }
 }

@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use crds::conditions::ConditionType;
 use crds::operation::{CertificateScope, OperationKind};
 use crds::{EtcdBackup, EtcdBackupSchedule, EtcdCluster};
 use jiff::Timestamp;
@@ -12,8 +13,11 @@ use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
-use crate::cli::{BackupArgs, Manner, MoveLeaderArgs, PauseArgs, RestoreArgs, RotateArgs, Target, WorkArgs};
+use crate::cli::{
+    BackupArgs, FenceArgs, Manner, MoveLeaderArgs, PauseArgs, RestoreArgs, RotateArgs, Target, WorkArgs,
+};
 use crate::failure::Failure;
 use crate::follow::follow;
 use crate::kubernetes::{Kubernetes, list};
@@ -152,17 +156,76 @@ pub async fn hibernate(
     Ok(ExitCode::SUCCESS)
 }
 
+/// Keeps a member from running.
+///
+/// # Errors
+/// If that cannot be asked for, or takes too long.
+pub async fn fence(kubernetes: &Kubernetes, args: &FenceArgs) -> Result<ExitCode, Failure> {
+    let cluster = kubernetes.cluster(&args.work.target.cluster).await?;
+    let mut fenced = cluster.spec.fenced_members.clone();
+    if !fenced.contains(&args.member) {
+        fenced.push(args.member.clone());
+    }
+    set_fences(kubernetes, &cluster, &fenced, args.work.manner).await
+}
+
+/// Starts a fenced member again.
+///
+/// # Errors
+/// If the member is not fenced, the cluster cannot be changed, or it takes too long.
+pub async fn unfence(kubernetes: &Kubernetes, args: &FenceArgs) -> Result<ExitCode, Failure> {
+    let (name, member) = (&args.work.target.cluster, &args.member);
+    let cluster = kubernetes.cluster(name).await?;
+    let mut fenced = cluster.spec.fenced_members.clone();
+    if !fenced.contains(member) {
+        return Err(Failure::Impossible(format!("spec.fencedMembers of {name} does not name {member}")));
+    }
+    fenced.retain(|other| other != member);
+    set_fences(kubernetes, &cluster, &fenced, args.work.manner).await
+}
+
+/// Writes the whole list, but only over the one that was read, and follows the work.
+async fn set_fences(
+    kubernetes: &Kubernetes,
+    cluster: &EtcdCluster,
+    fenced: &[String],
+    manner: Manner,
+) -> Result<ExitCode, Failure> {
+    let name = &cluster.name_any();
+    let patch = json!({"metadata": {"resourceVersion": cluster.resource_version()}, "spec": {"fencedMembers": fenced}});
+    let (told, state) = match fenced {
+        [] => ("is asked to fence no member".to_owned(), ConditionType::Ready),
+        _ => (format!("is asked to fence {}", fenced.join(", ")), ConditionType::Fenced),
+    };
+    change(kubernetes, name, &patch, &told, manner.dry_run).await?;
+    if !manner.dry_run && !manner.no_wait {
+        let how_far = |cluster: &EtcdCluster| Task::until(cluster, state);
+        tell(&follow(&kubernetes.api(), name, limit(manner), how_far).await?);
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
 /// Asks a cluster for something, or finds out whether that would be allowed.
 async fn wish(kubernetes: &Kubernetes, target: &Target, asked: Wish, dry_run: bool) -> Result<(), Failure> {
     let name = &target.cluster;
     // Names those that are there if this one is not.
     kubernetes.cluster(name).await?;
-    let patch = asked.patch();
+    change(kubernetes, name, &asked.patch(), asked.told(), dry_run).await
+}
+
+/// Merges a patch into a cluster, and says what holds of it then. A dry run prints the patch.
+async fn change(
+    kubernetes: &Kubernetes,
+    name: &str,
+    patch: &Value,
+    told: &str,
+    dry_run: bool,
+) -> Result<(), Failure> {
     let params =
         PatchParams { dry_run, field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
-    let patched = kubernetes.api::<EtcdCluster>().patch(name, &params, &Patch::Merge(&patch)).await;
+    let patched = kubernetes.api::<EtcdCluster>().patch(name, &params, &Patch::Merge(patch)).await;
     patched.map_err(|error| Failure::kubernetes(format!("change EtcdCluster {name}"), error))?;
-    say(&if dry_run { yaml(&patch)? } else { format!("EtcdCluster {name} {}\n", asked.told()) });
+    say(&if dry_run { yaml(patch)? } else { format!("EtcdCluster {name} {told}\n") });
     Ok(())
 }
 

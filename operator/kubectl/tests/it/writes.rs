@@ -95,12 +95,34 @@ const COMMANDS: [&str; 11] = [
 
 #[tokio::test]
 async fn a_dry_run_is_one_for_the_api_server_too() {
-    for command in COMMANDS.into_iter().chain(["recover core", "restore copy --backup nightly"]) {
+    for command in
+        COMMANDS.into_iter().chain(["recover core", "fence core core-1", "restore copy --backup nightly"])
+    {
         let (outcome, writes) = run(&format!("{command} --dry-run")).await;
         outcome.unwrap();
         assert_eq!(writes.len(), 1, "{command}: {writes:?}");
         assert!(writes[0].0.contains("dryRun=All"), "{command}: {writes:?}");
     }
+}
+
+#[tokio::test]
+async fn a_fence_changes_one_name_in_the_list_that_was_read() {
+    let fenced = |_: &Method, _: &str, _: &Value| {
+        let spec = json!({"replicas": 5, "fencedMembers": ["core-1"]});
+        (StatusCode::OK, json!({"metadata": {"name": "core", "resourceVersion": "7"}, "spec": spec}))
+    };
+    for (command, names) in [
+        ("fence core core-3", json!(["core-1", "core-3"])),
+        ("fence core core-1", json!(["core-1"])),
+        ("unfence core core-1", json!([])),
+    ] {
+        let (outcome, writes) = run_with(&format!("{command} --no-wait"), fenced).await;
+        outcome.unwrap();
+        let patch = json!({"metadata": {"resourceVersion": "7"}, "spec": {"fencedMembers": names}});
+        assert_eq!(writes.into_iter().map(|(_, body)| body).collect::<Vec<_>>(), [patch], "{command}");
+    }
+    let (outcome, writes) = run_with("unfence core core-3", fenced).await;
+    assert!(outcome.is_err() && writes.is_empty(), "{writes:?}");
 }
 
 #[tokio::test]

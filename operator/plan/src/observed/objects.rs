@@ -11,6 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kvnode_contract::{MemberExit, Ticket};
 
 use super::Refusal;
+use crate::fencing;
 use crate::ids::Ordinal;
 use crate::limits;
 use crate::resources::{JOB_CONTAINER, MEMBER_CONTAINER};
@@ -58,6 +59,8 @@ pub struct StatefulSetView {
     pub remembered: Option<String>,
     /// Pods that it runs when its members are awake, if those were put to sleep and are not back.
     pub hibernated: Option<u32>,
+    /// Scheduling gates in its pod template.
+    pub gates: Vec<String>,
 }
 
 impl StatefulSetView {
@@ -82,6 +85,7 @@ impl StatefulSetView {
             members: pod_annotations.and_then(|a| a.get(names::MEMBERS_ANNOTATION)?.parse().ok()),
             remembered: annotation(names::TEMPLATE_ANNOTATION).cloned(),
             hibernated: annotation(names::HIBERNATED_ANNOTATION).and_then(|text| text.parse().ok()),
+            gates: fencing::gates(spec.and_then(|s| s.template.spec.as_ref())),
         }
     }
 }
@@ -170,6 +174,8 @@ pub struct PodView {
     pub trouble: Option<PodTrouble>,
     /// What is wrong with other containers while the member's own runs.
     pub beside: Option<String>,
+    /// Scheduling gates that keep it from every node.
+    pub gates: Vec<String>,
 }
 
 impl PodView {
@@ -208,6 +214,7 @@ impl PodView {
             container,
             trouble: if runs { None } else { member_trouble(pod, beside.as_ref()) },
             beside: beside.filter(|_| runs),
+            gates: fencing::gates(pod.spec.as_ref()),
         })
     }
 }
@@ -225,7 +232,7 @@ fn exit(pod: &Pod) -> Option<MemberExit> {
 }
 
 /// A kubelet that is heard keeps a pod's status true, so a pod is down by one of three signs:
-/// - no node takes it;
+/// - no node takes it, although no scheduling gate holds it back;
 /// - it should be gone by now: a deletion's time includes the grace that the pod has;
 /// - Kubernetes gave its node up. That alone turns `Ready` to False without a reason and leaves `ContainersReady` as it was.
 fn down_since(pod: &Pod) -> Option<Timestamp> {
@@ -234,7 +241,8 @@ fn down_since(pod: &Pod) -> Option<Timestamp> {
         conditions.iter().find(|condition| condition.type_ == type_ && condition.status == status)
     };
     let since = |condition: &PodCondition| condition.last_transition_time.as_ref().map(|time| time.0);
-    let unscheduled = condition("PodScheduled", "False").and_then(since);
+    let is_free = |scheduled: &&PodCondition| scheduled.reason.as_deref() != Some("SchedulingGated");
+    let unscheduled = condition("PodScheduled", "False").filter(is_free).and_then(since);
     let due = pod.metadata.deletion_timestamp.as_ref().map(|time| time.0);
     let is_unheard =
         |ready: &&PodCondition| ready.reason.is_none() && condition("ContainersReady", "True").is_some();
@@ -639,6 +647,7 @@ mod tests {
             ),
             (vec![unheard, containers("True")], None, Some(since), "its node was given up"),
             (vec![condition("PodScheduled", "False", Some("Unschedulable"))], None, Some(since), "no node"),
+            (vec![condition("PodScheduled", "False", Some("SchedulingGated"))], None, None, "a fence"),
             (vec![unready, containers("False")], Some(due), Some(due), "it should be gone by now"),
         ] {
             let pod: Pod = serde_json::from_value(serde_json::json!({

@@ -12,6 +12,7 @@ use kvnode_contract::LogEnd;
 
 use super::{ObservedOperation, OperationAction, Verdict, cluster_steps, is_at_rest, verdict};
 use crate::facts::Facts;
+use crate::fencing;
 use crate::hibernation::{self, Hibernation};
 use crate::identity::{Recovery, RecoveryOutcome};
 use crate::ids::Ordinal;
@@ -89,6 +90,12 @@ fn not_now(facts: &Facts<'_>) -> Option<Verdict> {
     let pending = |message: &str| Some(verdict(OperationPhase::Pending, Reason::ClusterNotReady, message));
     if facts.cluster.mode != Mode::Active || hibernation::state(facts) != Hibernation::Awake {
         return pending("waits until the cluster is neither paused nor asleep");
+    }
+    if fencing::first_held(facts).is_some() {
+        return pending(
+            "waits until no member is fenced: a recovery would give it up, and quorum may come back with it; take it out of \
+             spec.fencedMembers of the cluster",
+        );
     }
     if facts.company().is_some() {
         return pending(

@@ -9,6 +9,7 @@ use super::{ObservedOperation, OperationAction, Verdict, verdict};
 use crate::action::{Action, RemovalReason};
 use crate::drain;
 use crate::facts::{Facts, Step};
+use crate::fencing;
 use crate::hibernation::{self, Hibernation};
 use crate::ids::Ordinal;
 use crate::membership::{self, Keep};
@@ -34,6 +35,9 @@ pub(super) fn replace(
             Some(_) => waits("waits until the members can be listed"),
         };
     };
+    if fencing::protects(facts, &view, ordinal) {
+        return waits(format!("waits until spec.fencedMembers of the cluster does not name {name} any more"));
+    }
     let Some(former) = status.replaced_id.clone() else {
         return match view.at(ordinal) {
             Some(member) => begin(facts, plan, &view, (ordinal, member), status),

@@ -14,12 +14,13 @@ use super::update::update_available;
 use crate::action::Action;
 use crate::authentication::how_to_be_root;
 use crate::failures::RETRIED;
+use crate::fencing;
 use crate::formation::Stage;
 use crate::hibernation::{self, Hibernation};
 use crate::ids::MemberId;
 use crate::limits;
 use crate::membership;
-use crate::observed::{Observed, ReadAnswer};
+use crate::observed::{ClusterView, Observed, ReadAnswer};
 use crate::quota;
 use crate::reading::Reading;
 use crate::recovery;
@@ -58,6 +59,7 @@ pub(super) fn conditions(
     if was_asked_for || hibernation::state(told.facts) != Hibernation::Awake {
         all.push(hibernated(told));
     }
+    all.extend(fenced(told, previous));
     // Tools take a condition that is missing for False.
     if stalled.status == ConditionStatus::True || find(previous, ConditionType::Stalled).is_some() {
         all.push(stalled);
@@ -72,6 +74,19 @@ fn condition(
     message: impl Into<String>,
 ) -> NewCondition {
     NewCondition { type_, status, reason, message: message.into() }
+}
+
+/// The condition `Fenced`, once a fence was asked for.
+fn fenced(told: &Told<'_>, previous: &[Condition]) -> Option<NewCondition> {
+    let type_ = ConditionType::Fenced;
+    let Some(state) = fencing::state(told.facts) else {
+        let none = "spec.fencedMembers names no member";
+        return find(previous, type_)
+            .map(|_| condition(type_, ConditionStatus::False, Reason::Unfenced, none));
+    };
+    let status =
+        if state.reason() == Reason::Fenced { ConditionStatus::True } else { ConditionStatus::False };
+    Some(condition(type_, status, state.reason(), state.to_string()))
 }
 
 fn ready(
@@ -263,14 +278,8 @@ fn degraded(told: &Told<'_>, operation: Option<&OperationProgress>, previous: &[
     if let Some(alarm) = alarm(told) {
         return yes(Reason::AlarmRaised, &alarm);
     }
-    let formed_members = view.voters().filter(|(o, m)| !told.facts.participates(*o, m));
-    let unhealthy: Vec<String> = formed_members.map(|(o, _)| told.facts.names().pod(o.0)).collect();
-    // A member that is being stopped or started on purpose is progress, not damage.
-    let on_purpose = [OperationType::Roll, OperationType::Hibernate, OperationType::Wake];
-    let rolling = operation.is_some_and(|o| on_purpose.contains(&o.type_));
-    if !unhealthy.is_empty() && !rolling {
-        let first = told.waiting.map(|w| format!(": {w}")).unwrap_or_default();
-        return yes(Reason::MemberUnhealthy, &format!("{} not healthy{first}", unhealthy.join(", ")));
+    if let Some((reason, message)) = absent(told, &view, operation) {
+        return yes(reason, &message);
     }
     if denied {
         return yes(Reason::AccessDenied, &access_denied(told));
@@ -287,6 +296,26 @@ fn degraded(told: &Told<'_>, operation: Option<&OperationProgress>, previous: &[
         return yes(Reason::ForeignMember, &message);
     }
     condition(type_, ConditionStatus::False, Reason::Healthy, "nothing is broken")
+}
+
+/// Voters that take no part: those that should, and then those that are fenced.
+fn absent(
+    told: &Told<'_>,
+    view: &ClusterView<'_>,
+    operation: Option<&OperationProgress>,
+) -> Option<(Reason, String)> {
+    let facts = told.facts;
+    let absent = view.voters().filter(|(o, m)| !facts.participates(*o, m) && !fencing::holds(facts, *o));
+    let unhealthy: Vec<String> = absent.map(|(o, _)| facts.names().pod(o.0)).collect();
+    // A member that is being stopped or started on purpose is progress, not damage.
+    let on_purpose = [OperationType::Roll, OperationType::Hibernate, OperationType::Wake];
+    let rolling = operation.is_some_and(|o| on_purpose.contains(&o.type_));
+    if !unhealthy.is_empty() && !rolling {
+        let first = told.waiting.map(|w| format!(": {w}")).unwrap_or_default();
+        return Some((Reason::MemberUnhealthy, format!("{} not healthy{first}", unhealthy.join(", "))));
+    }
+    let state = fencing::first_held(facts).and_then(|_| fencing::state(facts))?;
+    Some((state.reason(), state.to_string()))
 }
 
 /// The members know the operator by its certificate, and do little for a user without the role root.

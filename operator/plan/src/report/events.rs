@@ -35,12 +35,20 @@ pub(super) fn transitions(before: &EtcdClusterStatus, after: &EtcdClusterStatus)
             notes.push(note);
         }
     }
+    if let (None, Some(refused)) = (refused_fence(before), refused_fence(after)) {
+        let (reason, message) = (Reason::FenceRefused, refused.message.clone());
+        notes.push(Note { kind: NoteKind::Warning, reason, action: "Fence", message, related: None });
+    }
     if let (Some(old), Some(new)) = (&before.leader, &after.leader)
         && old != new
     {
         notes.push(leads(new, old));
     }
     notes
+}
+
+fn refused_fence(status: &EtcdClusterStatus) -> Option<&Condition> {
+    find(&status.conditions, ConditionType::Fenced).filter(|c| c.reason == Reason::FenceRefused.as_str())
 }
 
 fn flipped(type_: ConditionType, was: &Condition, is: &Condition) -> Option<Note> {
@@ -61,6 +69,7 @@ fn flipped(type_: ConditionType, was: &Condition, is: &Condition) -> Option<Note
         (ConditionType::BackupHealthy, "True") if was.status == "False" => (NoteKind::Normal, "CheckBackups"),
         (ConditionType::SpaceLow, "True") => (NoteKind::Warning, "RunLow"),
         (ConditionType::SpaceLow, "False") if was.status == "True" => (NoteKind::Normal, "GainRoom"),
+        (ConditionType::Fenced, "True") => (NoteKind::Normal, "Fence"),
         (ConditionType::UpdateAvailable, "True") => (NoteKind::Normal, "WaitToUpdate"),
         _ => return None,
     };

@@ -3,6 +3,7 @@
 use crds::cluster::{EtcdClusterStatus, MemberHealth, MemberRole, MemberStatus};
 
 use crate::facts::Facts;
+use crate::fencing;
 use crate::hibernation;
 use crate::ids::Ordinal;
 use crate::observed::{ClusterView, Member};
@@ -36,6 +37,9 @@ fn unknown(facts: &Facts<'_>, ordinal: Ordinal, last: &MemberStatus) -> MemberSt
         let (role, healthy) = (MemberRole::Hibernated, MemberHealth::False);
         return MemberStatus { role, healthy, ..last.clone() };
     }
+    if fencing::is_fenced(facts, ordinal) {
+        return MemberStatus { role: MemberRole::Fenced, healthy: MemberHealth::False, ..last.clone() };
+    }
     let answers = facts.serving(ordinal).is_some_and(|s| Some(s.member_id.to_string()) == last.id);
     MemberStatus {
         role: MemberRole::Unknown,
@@ -48,7 +52,9 @@ fn unknown(facts: &Facts<'_>, ordinal: Ordinal, last: &MemberStatus) -> MemberSt
 fn entry(facts: &Facts<'_>, ordinal: Ordinal, member: &Member) -> MemberStatus {
     let serving = facts.serving(ordinal).filter(|s| s.member_id == member.id);
     let leads = serving.is_some_and(|s| s.leader == Some(s.member_id));
+    let is_fenced = fencing::is_fenced(facts, ordinal);
     let role = match serving {
+        None if is_fenced => MemberRole::Fenced,
         None => MemberRole::Unknown,
         Some(_) if member.is_learner => MemberRole::Learner,
         Some(_) if leads => MemberRole::Leader,
@@ -57,7 +63,7 @@ fn entry(facts: &Facts<'_>, ordinal: Ordinal, member: &Member) -> MemberStatus {
     let healthy = match serving {
         Some(s) if s.leader.is_some() && s.errors.is_empty() => MemberHealth::True,
         Some(_) => MemberHealth::False,
-        None if facts.pod(ordinal).is_none_or(|p| p.trouble.is_some()) => MemberHealth::False,
+        None if is_fenced || facts.pod(ordinal).is_none_or(|p| p.trouble.is_some()) => MemberHealth::False,
         None => MemberHealth::Unknown,
     };
     MemberStatus {

@@ -131,9 +131,9 @@ fn under_way(
     let outdated = count(rollout::outdated(facts, told.members.hash()).len());
     let is_held = rollout::held_until(facts, told.members.hash()).is_some();
     let rolling = previous.operation.as_ref().is_some_and(|o| o.type_ == OperationType::Roll);
+    let is_calm = |waiting: &Waiting| waiting.disturbs_nothing() || matches!(waiting, Waiting::Fence { .. });
     // A roll ends when the last restarted member takes part again, not when its old pod is gone.
-    let settled =
-        told.action.is_none_or(Action::is_growth) && told.waiting.is_none_or(Waiting::disturbs_nothing);
+    let settled = told.action.is_none_or(Action::is_growth) && told.waiting.is_none_or(is_calm);
     // A learner that tries an image and follows the others is no reason to worry, however long it does.
     let is_prepared = match told.hold {
         Some(Hold::Backup(_)) => true,

@@ -173,6 +173,7 @@ fn asked(spec: &EtcdClusterSpec) -> String {
         ip_family_policy: _,
         ip_families: _,
         hibernated: _,
+        fenced_members: _,
         auth: _,
     } = spec;
     digest(&without_nulls(json!({

@@ -35,6 +35,7 @@
 //! | I30 | authentication locks no user out, and ends as the spec says | `World::enable_authentication`, `check_access` |
 //! | I38 | an image that does not work can be taken back | `settle` |
 //! | | outside of maintenance windows members that work are left alone | `check_restart`, `check_image` |
+//! | | a fence costs no quorum, holds, keeps member and volume, and can be taken back | `World::check_fences`, `settle` |
 //!
 //! The rest is not decided here, or takes more than this world has:
 //!
@@ -227,6 +228,7 @@ fn settle(world: &mut World) {
         world.command(line);
     }
     world.cut = None;
+    world.cluster.spec.fenced_members.clear();
     // A user who named such an image corrects the spec; the image itself does not become better.
     if world.cluster.spec.image.as_deref().is_some_and(|image| image.ends_with("bad")) {
         world.command("image kvnode:1");
@@ -328,8 +330,8 @@ fn a_record_that_was_written_blindly_would_be_noticed() {
 const CASES: Range<u64> = 0..10_000;
 
 /// `CASES=10000..30000` plays others, and `CASES=4711` a single one.
-fn cases() -> Range<u64> {
-    let Ok(asked) = std::env::var("CASES") else { return CASES };
+fn cases(usual: Range<u64>) -> Range<u64> {
+    let Ok(asked) = std::env::var("CASES") else { return usual };
     let (first, end) = asked.split_once("..").unwrap_or((&asked, ""));
     let first = first.parse().expect("CASES begins with a number");
     first..end.parse().unwrap_or(first + 1)
@@ -337,9 +339,23 @@ fn cases() -> Range<u64> {
 
 #[test]
 fn ends_as_the_spec_says_whatever_happens() {
+    play_cases(faults(), cases(CASES));
+}
+
+/// The same with many fences among the faults, and with the time that a fence takes.
+#[test]
+fn fences_cost_nothing_whatever_happens() {
+    let mut faults = faults();
+    let fences =
+        ["fence 0", "fence 1", "fence 1", "fence 3", "unfence 0", "unfence 1", "passes 5", "passes 9"];
+    let more = faults.len() / 3;
+    faults.extend(fences.into_iter().cycle().take(more).map(str::to_owned));
+    play_cases(faults, cases(0..500));
+}
+
+fn play_cases(faults: Vec<String>, cases: Range<u64>) {
     let sizes = select(vec!["cluster 1", "cluster 3", "cluster 5"]);
-    let strategy = (sizes, proptest::collection::vec(select(faults()), 0..40));
-    let cases = cases();
+    let strategy = (sizes, proptest::collection::vec(select(faults), 0..40));
     let next = AtomicU64::new(cases.start);
     let play_all = || {
         while let Some(case) = Some(next.fetch_add(1, Relaxed)).filter(|case| *case < cases.end) {

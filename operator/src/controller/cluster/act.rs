@@ -179,7 +179,10 @@ pub async fn perform(ctx: &Context, fresh: &Look, action: &Action) -> Result<(),
         Action::Promote { member } => Ok(voter(ctx, fresh)?.promote(member.id.0).await?),
         Action::RemoveMember { member, .. } => Ok(voter(ctx, fresh)?.remove(member.id.0).await?),
         Action::MoveLeader { from, to } => Ok(member(ctx, fresh, from)?.move_leader(to.id.0).await?),
-        Action::DeletePod { pod } => Ok(ctx.writer.delete::<Pod>(&Seen::pod(namespace, pod)).await?),
+        Action::DeletePod { pod } | Action::Fence { pod } | Action::Unfence { pod } => {
+            Ok(ctx.writer.delete::<Pod>(&Seen::pod(namespace, pod)).await?)
+        }
+        Action::OpenGates { pod, left } => leave_gates(ctx, namespace, pod, left).await,
         Action::QuarantineVolume { claim, pod, end, .. } => {
             quarantine(ctx, &fresh.children.cluster, claim, pod.as_ref(), *end).await
         }
@@ -248,6 +251,13 @@ pub async fn record_identity(
 async fn annotate(ctx: &Context, namespace: &str, pod: &PodRef, annotations: Value) -> Result<(), ActError> {
     let patch = json!({"metadata": {"annotations": annotations}});
     ctx.writer.patch::<Pod>(&Seen::pod(namespace, pod), patch).await?;
+    Ok(())
+}
+
+/// Takes all scheduling gates but these off a pod. Kubernetes lets no gate be added, so it refuses a list that is out of date.
+async fn leave_gates(ctx: &Context, namespace: &str, pod: &PodRef, left: &[String]) -> Result<(), ActError> {
+    let left: Vec<Value> = left.iter().map(|name| json!({"name": name})).collect();
+    ctx.writer.patch::<Pod>(&Seen::pod(namespace, pod), json!({"spec": {"schedulingGates": left}})).await?;
     Ok(())
 }
 

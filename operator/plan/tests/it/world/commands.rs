@@ -110,6 +110,8 @@ impl World {
             "taint" => drop(self.nodes.insert(Ordinal(number), NodeState::Tainted)),
             "uncordon" => drop(self.nodes.remove(&Ordinal(number))),
             "isolate" => self.isolate(number),
+            "fence" => self.fence(number),
+            "unfence" => self.unfence(number),
             "unready" => drop(self.unready.insert(number)),
             "fill" => drop(self.full.insert(number)),
             "sidecar-fails" => drop(self.sidecar_fails.insert(number)),
@@ -120,6 +122,8 @@ impl World {
             "use-memory" => self.use_memory(number),
             // Log entries.
             "write" => self.write_entries(u64::from(number)),
+            // Seconds.
+            "wait" => self.wait(i64::from(number)),
             // Writes of the operator until it is interrupted.
             "operator-dies-after" => self.cut = Some((number, Cut::Dies)),
             "conflict-after" => self.cut = Some((number, Cut::Conflict)),

@@ -8,6 +8,7 @@ mod access;
 mod commands;
 mod elsewhere;
 mod faults;
+mod fences;
 mod files;
 mod late;
 mod operator;
@@ -78,6 +79,8 @@ pub struct Pod {
     pub image: String,
     /// Ticks for which its process has asked its siblings; `None` once it goes on.
     pub asks_for: Option<u32>,
+    /// Scheduling gates; it does not start while it has one.
+    pub gates: Vec<String>,
 }
 
 /// What a member has on its volume.
@@ -477,7 +480,7 @@ impl World {
         self.now = self.now.checked_add(SignedDuration::from_secs(TICK_SECONDS)).unwrap();
         self.run_stateful_set();
         for pod in self.pods.values_mut() {
-            pod.starts_in = pod.starts_in.saturating_sub(1);
+            pod.starts_in = pod.starts_in.saturating_sub(u32::from(pod.gates.is_empty()));
             pod.gone_in = pod.gone_in.map(|n| n.saturating_sub(1));
         }
         self.pods.retain(|_, p| p.gone_in != Some(0));
@@ -543,6 +546,7 @@ impl World {
             applied: 0,
             image: self.set_image.clone(),
             asks_for: Some(0),
+            gates: set.gates.clone(),
         }
     }
 
@@ -551,7 +555,7 @@ impl World {
         let now = self.now;
         for (ordinal, pod) in &mut self.pods {
             let stranded = self.volumes.get(ordinal).is_some_and(|v| v.stranded);
-            let down = stranded || self.partitioned.contains(ordinal);
+            let down = pod.gates.is_empty() && (stranded || self.partitioned.contains(ordinal));
             pod.down_since = if down { Some(pod.down_since.unwrap_or(now)) } else { None };
         }
     }

@@ -163,6 +163,7 @@ impl World {
 
     pub fn act(&mut self, action: &Action) -> Result<(), Cut> {
         self.check_before(action);
+        self.check_fences(action);
         if matches!(action, Action::ExpandVolume { .. }) && self.fixed_size {
             self.failures.failed(action, self.now, "the storage class does not allow it");
             return Ok(());
@@ -199,11 +200,7 @@ impl World {
                 told.members = Some(*may_hold_data);
             }
             Action::ShowTicket { pod } => self.show_ticket(pod),
-            Action::Promote { member } => {
-                let found = self.members.iter_mut().find(|m| m.id == member.id).expect("a member");
-                assert!(found.is_learner, "only a learner is promoted");
-                found.is_learner = false;
-            }
+            Action::Promote { member } => self.promote(member.id),
             Action::RemoveMember { member, .. } => {
                 let found = self.members.iter().find(|m| m.id == member.id).expect("a member");
                 assert!(found.is_learner || self.voters().len() > 1, "the last voter is never removed");
@@ -212,7 +209,10 @@ impl World {
                 self.elect();
             }
             Action::MoveLeader { to, .. } => self.leader = Some(to.id),
-            Action::DeletePod { pod } => self.delete_pod(pod),
+            Action::DeletePod { pod } | Action::Fence { pod } | Action::Unfence { pod } => {
+                self.delete_pod(pod)
+            }
+            Action::OpenGates { pod, left } => self.pod_of(pod).gates.clone_from(left),
             Action::DisarmCorrupt { member } => self.corrupt.retain(|id| id != member),
             Action::DisarmNoSpace { member } => self.used.disarm(*member),
             Action::Compact { revision } => self.used.compact(*revision),
@@ -244,9 +244,19 @@ impl World {
         Ok(())
     }
 
+    fn promote(&mut self, id: MemberId) {
+        let found = self.members.iter_mut().find(|m| m.id == id).expect("a member");
+        assert!(found.is_learner, "only a learner is promoted");
+        found.is_learner = false;
+    }
+
     fn hold(&mut self, finalizers: &[&str]) {
         let finalizers: Vec<String> = finalizers.iter().map(|&finalizer| finalizer.to_owned()).collect();
         self.cluster.metadata.finalizers = Some(finalizers).filter(|finalizers| !finalizers.is_empty());
+    }
+
+    fn pod_of(&mut self, pod: &PodRef) -> &mut Pod {
+        self.pods.values_mut().find(|p| p.uid == pod.uid).expect("UID precondition")
     }
 
     fn volume_of(&mut self, claim: &ClaimRef) -> &mut Volume {

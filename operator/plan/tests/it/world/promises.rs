@@ -7,11 +7,8 @@ use super::*;
 
 impl World {
     pub(super) fn check_before(&self, action: &Action) {
-        let learners = self.members.iter().filter(|m| m.is_learner).count();
-        assert!(learners <= 1, "one change at a time");
-        let sleep = self.set.as_ref().is_some_and(|set| set.hibernated.is_some());
-        let leaves_them = matches!(action, Action::EndHibernation | Action::RecordIdentity { .. });
-        assert!(!sleep || leaves_them, "nothing is done to members that sleep or only wake: {action}");
+        assert!(self.members.iter().filter(|m| m.is_learner).count() <= 1, "one change at a time");
+        self.check_sleep(action);
         match action {
             Action::Admit { .. } if self.gives_up_members() => {
                 assert!(!self.has_quorum(), "members are given up only where nothing else helps");
@@ -49,9 +46,7 @@ impl World {
                 let behind = self.log - self.pods.get(&ordinal).map_or(0, |p| p.applied.min(self.log));
                 assert!(behind <= 1000, "only a learner that caught up is promoted");
             }
-            Action::DisarmCorrupt { member } => {
-                assert!(self.removed.contains(member), "only of a member that was removed");
-            }
+            Action::DisarmCorrupt { member } => assert!(self.removed.contains(member), "of a former member"),
             Action::Compact { .. } | Action::DisarmNoSpace { .. } => {
                 assert!(!self.used.alarmed.is_empty(), "history is given up for one reason alone");
             }
@@ -65,6 +60,9 @@ impl World {
             Action::AllowDeletion => self.check_parting(),
             Action::RecordIdentity { .. }
             | Action::HoldDeletion
+            | Action::Fence { .. }
+            | Action::Unfence { .. }
+            | Action::OpenGates { .. }
             | Action::AddLearner { .. }
             | Action::ShowTicket { .. }
             | Action::MoveLeader { .. }
@@ -75,6 +73,16 @@ impl World {
             | Action::SetRootPassword
             | Action::DeleteRestoreJob { .. } => {}
         }
+    }
+
+    fn check_sleep(&self, action: &Action) {
+        let sleep = self.set.as_ref().is_some_and(|set| set.hibernated.is_some());
+        let leaves_them = matches!(action, Action::EndHibernation | Action::RecordIdentity { .. });
+        let starts_one = matches!(action, Action::OpenGates { .. } | Action::Unfence { .. });
+        assert!(
+            !sleep || leaves_them || starts_one,
+            "nothing is done to members that sleep or only wake: {action}"
+        );
     }
 
     fn check_discard(&self, claim: &ClaimRef) {
@@ -106,7 +114,9 @@ impl World {
             hash.as_ref(),
             "without quorum only a template is a reason"
         );
-        assert!(self.pods.values().all(|p| p.gone_in.is_none()), "without quorum one pod goes at a time");
+        // Nothing runs in a pod that waits at a gate.
+        let mut pods = self.pods.values().filter(|p| p.gates.is_empty());
+        assert!(pods.all(|p| p.gone_in.is_none()), "without quorum one pod goes at a time");
     }
 
     /// Members may not be disturbed now.

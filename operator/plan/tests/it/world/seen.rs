@@ -160,7 +160,9 @@ impl World {
             Some(_) if pod.starts_in == 0 && removed => Some(MemberExit::Removed),
             _ => None,
         };
-        let trouble = if volume.is_some_and(|v| v.stranded) {
+        let trouble = if !pod.gates.is_empty() {
+            None
+        } else if volume.is_some_and(|v| v.stranded) {
             Some(PodTrouble::Unschedulable { message: "the node of its volume is gone".into() })
         } else if self.bad_images.contains(&pod.image) {
             Some(PodTrouble::ImagePull { image: pod.image.clone(), message: "not found".into() })
@@ -206,6 +208,7 @@ impl World {
             container,
             trouble,
             beside: sidecar_fails.then(|| "container proxy: image proxy:1 cannot be pulled".to_owned()),
+            gates: pod.gates.clone(),
         }
     }
 
