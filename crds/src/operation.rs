@@ -51,6 +51,7 @@ use crate::store::NameRef;
     validation = Rule::new("!has(self.certificates) || self.type == 'RotateCertificates'").message("certificates is only for type RotateCertificates"),
     validation = Rule::new("has(self.schedule) == has(oldSelf.schedule)").message("a schedule can be changed, but not added or removed: create another EtcdOperation"),
     validation = Rule::new("!has(self.schedule) || !(self.type in ['ReplaceMember', 'RecoverQuorum'])").message("a repair is not repeated: remove schedule"),
+    validation = Rule::new("!has(self.schedule) || !has(self.member)").message("work on a named member is not repeated, since the member may be gone or fenced by then: remove member or schedule"),
     validation = Rule::new("!has(self.schedule) || !has(self.compact) || has(self.compact.keepRevisions)").message("a revision is forgotten only once: with a schedule, set compact.keepRevisions instead"),
     validation = Rule::new("!has(self.schedule) || !has(self.ttlSecondsAfterFinished)").message("an operation with a schedule does not end: remove ttlSecondsAfterFinished"),
     validation = Rule::new("has(self.schedule) || !has(self.timeZone)").message("timeZone is only for a schedule: set one, or remove timeZone")
@@ -81,7 +82,7 @@ pub struct EtcdOperationSpec {
     #[schemars(length(min = 1, max = 63))]
     pub confirm: Option<String>,
     /// Repeats the work at these times, as five cron fields: minute, hour, day of month, month, day of week. A time that comes
-    /// during a run is left out. Not for ReplaceMember and RecoverQuorum. Default: the work is done once, now.
+    /// during a run is left out. Not for RecoverQuorum, nor together with `member`. Default: the work is done once, now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 9, max = 128))]
     #[x_kube(validation = Rule::new(CRON_RULE).message(CRON_WORDS))]

@@ -456,6 +456,7 @@ fn only_work_that_can_be_repeated_has_a_schedule() {
     for (more, words) in [
         (json!({"type": "RecoverQuorum"}), "a repair is not repeated"),
         (json!({"type": "ReplaceMember", "member": "core-1"}), "a repair is not repeated"),
+        (json!({"type": "MoveLeader", "member": "core-1"}), "a named member is not repeated"),
         (json!({"type": "Compact", "compact": {"revision": 7}}), "set compact.keepRevisions"),
         (json!({"ttlSecondsAfterFinished": 60}), "remove ttlSecondsAfterFinished"),
         (json!({"schedule": "every night"}), "five cron fields"),
