@@ -6,7 +6,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::conditions::{ConditionType, find};
+use crate::conditions::{ConditionStatus, ConditionType, find, is};
 use crate::cron::{CRON_RULE, CRON_WORDS};
 use crate::progress::{Progress, Wait};
 use crate::reasons::Reason;
@@ -102,10 +102,25 @@ pub struct EtcdOperationSpec {
     pub ttl_seconds_after_finished: Option<i64>,
 }
 
+impl EtcdOperationStatus {
+    /// Where the operation stands by its conditions; `None` before the first look. `phase` only shows this, and decides nothing.
+    pub fn standing(&self) -> Option<OperationPhase> {
+        let holds = |type_| is(&self.conditions, type_, ConditionStatus::True);
+        let ready = find(&self.conditions, ConditionType::Ready)?;
+        Some(match holds(ConditionType::Ready) {
+            true if ready.reason == Reason::Scheduled.as_str() => OperationPhase::Scheduled,
+            true => OperationPhase::Succeeded,
+            false if holds(ConditionType::Stalled) => OperationPhase::Failed,
+            false if holds(ConditionType::Progressing) => OperationPhase::Running,
+            false => OperationPhase::Pending,
+        })
+    }
+}
+
 impl EtcdOperation {
     /// True if there is work to do or to wait for. That is not so after the end, nor between the runs of a schedule.
     pub fn is_under_way(&self) -> bool {
-        match self.status.as_ref().and_then(|status| status.phase) {
+        match self.status.as_ref().and_then(EtcdOperationStatus::standing) {
             None => self.spec.schedule.is_none(),
             Some(OperationPhase::Pending | OperationPhase::Running) => true,
             Some(OperationPhase::Scheduled | OperationPhase::Succeeded | OperationPhase::Failed) => false,

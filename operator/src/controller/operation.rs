@@ -73,8 +73,8 @@ impl Controller for Operations {
             seen.hashes = hashes(ctx, &seen.operation, look).await;
         }
         let next = Self::plan(&seen);
-        let phase = seen.operation.status.as_ref().and_then(|status| status.phase);
-        if next.action.is_none() && next.status.phase == phase {
+        let phase = seen.operation.status.as_ref().and_then(EtcdOperationStatus::standing);
+        if next.action.is_none() && next.status.standing() == phase {
             return Ok(Some(seen));
         }
         let Some(changing) = ctx.changes.begin(name_of(cluster.as_ref())) else { return Ok(None) };
@@ -259,16 +259,28 @@ mod tests {
         serde_json::from_value(object).unwrap()
     }
 
+    /// The status of an operation in a phase, as its conditions tell that.
+    fn status(phase: &str) -> Value {
+        let condition = |type_: &str, phases: &[&str]| {
+            let status = if phases.contains(&phase) { "True" } else { "False" };
+            let at = "2026-11-23T06:00:00Z";
+            json!({"type": type_, "status": status, "reason": phase, "message": "", "lastTransitionTime": at})
+        };
+        let ready = condition("Ready", &["Scheduled", "Succeeded"]);
+        json!({"conditions": [ready, condition("Progressing", &["Running"]), condition("Stalled", &["Failed"])]})
+    }
+
     #[test]
     fn a_recovery_waits_for_no_work_that_needs_the_quorum_and_for_none_that_was_confirmed() {
-        let waits = || json!({"phase": "Pending"});
-        let runs = || json!({"phase": "Running", "startedAt": "2026-11-23T06:00:00Z"});
+        let waits = || status("Pending");
+        let runs =
+            || json!({"conditions": status("Running")["conditions"], "startedAt": "2026-11-23T06:00:00Z"});
         let recovery = operation("RecoverQuorum", &waits());
         for (type_, status, first) in [
             ("Restart", runs(), false),
             ("RecoverQuorum", waits(), true),
             ("RecoverQuorum", runs(), false),
-            ("RecoverQuorum", json!({"phase": "Failed"}), false),
+            ("RecoverQuorum", status("Failed"), false),
         ] {
             assert_eq!(comes_first(&operation(type_, &status), &recovery), first, "{type_} {status}");
         }
@@ -277,25 +289,26 @@ mod tests {
 
     #[test]
     fn a_replacement_waits_only_for_other_repairs() {
-        let replacement = operation("ReplaceMember", &json!({"phase": "Pending"}));
+        let replacement = operation("ReplaceMember", &status("Pending"));
         for (type_, first) in
             [("Restart", false), ("MoveLeader", false), ("ReplaceMember", true), ("RecoverQuorum", true)]
         {
             for phase in ["Pending", "Running"] {
-                let older = operation(type_, &json!({"phase": phase}));
+                let older = operation(type_, &status(phase));
                 assert_eq!(comes_first(&older, &replacement), first, "{type_} {phase}");
             }
         }
-        assert!(comes_first(&replacement, &operation("Restart", &json!({"phase": "Pending"}))));
+        assert!(comes_first(&replacement, &operation("Restart", &status("Pending"))));
     }
 
     #[test]
     fn a_schedule_holds_up_other_work_only_during_a_run() {
-        let next = operation("MoveLeader", &json!({"phase": "Pending"}));
-        for (phase, first) in [(Value::Null, false), (json!("Scheduled"), false), (json!("Running"), true)] {
-            let mut nightly = operation("Defragment", &json!({"phase": phase}));
+        let next = operation("MoveLeader", &status("Pending"));
+        for (status, first) in [(Value::Null, false), (status("Scheduled"), false), (status("Running"), true)]
+        {
+            let mut nightly = operation("Defragment", &status);
             nightly.spec.schedule = Some("0 3 * * *".to_owned());
-            assert_eq!(comes_first(&nightly, &next), first, "{phase}");
+            assert_eq!(comes_first(&nightly, &next), first, "{status}");
         }
     }
 
@@ -306,9 +319,9 @@ mod tests {
                 "type": "Ready", "status": "False", "reason": reason, "message": "waits",
                 "lastTransitionTime": "2026-11-23T06:00:00Z",
             });
-            operation("Defragment", &json!({"phase": "Pending", "conditions": [ready]}))
+            operation("Defragment", &json!({"conditions": [ready]}))
         };
-        let next = operation("MoveLeader", &json!({"phase": "Pending"}));
+        let next = operation("MoveLeader", &status("Pending"));
         assert!(comes_first(&waits_for("ClusterNotReady"), &next));
         assert!(!comes_first(&waits_for("WindowClosed"), &next));
     }

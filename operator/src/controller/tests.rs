@@ -701,18 +701,22 @@ async fn a_finished_operation_costs_no_read() {
         "secrets",
         "persistentvolumeclaims",
     ]);
-    let look = async |phase: &str| {
+    let look = async |phase: &str, holds: &str| {
+        let condition = |type_: &str| {
+            let (status, at) = (if type_ == holds { "True" } else { "False" }, "2026-11-23T06:00:00Z");
+            json!({"type": type_, "status": status, "reason": "Any", "message": "", "lastTransitionTime": at})
+        };
         let finished = serde_json::from_value(json!({
             "apiVersion": "kvnode.io/v1alpha1", "kind": "EtcdOperation",
             "metadata": {"namespace": "db", "name": "op", "uid": "op-uid"},
             "spec": {"clusterRef": {"name": "core"}, "type": "Defragment"},
-            "status": {"phase": phase},
+            "status": {"phase": phase, "conditions": (["Ready", "Progressing", "Stalled"].map(condition))},
         }));
         pass::<Operations>(&world.ctx, &Newest::default(), Arc::new(finished.unwrap())).await
     };
-    assert!(look("Pending").await.is_err(), "one that is not finished looks at its cluster");
-    for phase in ["Succeeded", "Failed"] {
-        let again = look(phase).await.unwrap();
+    assert!(look("Running", "Progressing").await.is_err(), "one that is not finished looks at its cluster");
+    for (phase, holds) in [("Succeeded", "Ready"), ("Failed", "Stalled")] {
+        let again = look(phase, holds).await.unwrap();
         assert!(again >= Duration::from_secs(600), "nothing is to be done about it: {again:?}");
     }
 }

@@ -115,6 +115,7 @@ pub fn plan_operation(observed: &ObservedOperation<'_>) -> OperationPlan {
     let before = observed.operation.status.clone().unwrap_or_default();
     let mut status = before.clone();
     status.observed_generation = observed.operation.metadata.generation;
+    status.phase = status.standing();
     let mut plan = OperationPlan {
         action: None,
         status,
@@ -368,7 +369,7 @@ fn defragment(facts: &Facts<'_>, view: &ClusterView<'_>, status: &EtcdOperationS
 fn tell(observed: &ObservedOperation<'_>, plan: &mut OperationPlan, verdict: Verdict) {
     use OperationPhase::{Failed, Pending, Running, Succeeded};
     let now = Time(whole_seconds(observed.now));
-    let was = plan.status.phase;
+    let was = plan.status.standing();
     let flag = |yes| if yes { ConditionStatus::True } else { ConditionStatus::False };
     let mut told = vec![
         (ConditionType::Ready, flag(verdict.phase == Succeeded)),

@@ -50,7 +50,7 @@ pub(super) fn between_runs(
     }
     let Some(next) = plan.status.next_schedule_time.as_ref().map(|time| time.0) else { return };
     plan.recheck = recheck(next, observed.now);
-    if announced.is_none() || plan.status.phase == Some(OperationPhase::Scheduled) {
+    if announced.is_none() || plan.status.standing() == Some(OperationPhase::Scheduled) {
         announce(&mut plan.status, next, observed.now);
     }
 }

@@ -69,6 +69,36 @@ fn the_work_is_done_once_for_each_time_and_nothing_is_written_in_between() {
 }
 
 #[test]
+fn the_phase_is_only_shown_and_decides_nothing() {
+    use OperationPhase::{Failed, Pending, Running, Scheduled, Succeeded};
+    let mut world = at_rest();
+    let mut nightly = nightly("Defragment", &mut world);
+    let mut seen = Vec::new();
+    // One run is in time, and the next one is too late.
+    for now in ["2026-11-24T01:59:57Z", "2026-11-25T12:00:00Z"] {
+        world.now = at(now);
+        for _ in 0..10 {
+            let truth = next(&nightly, &world);
+            for phase in [None, Some(Scheduled), Some(Pending), Some(Running), Some(Succeeded), Some(Failed)]
+            {
+                let mut forged = nightly.clone();
+                forged.status.as_mut().unwrap().phase = phase;
+                let plan = next(&forged, &world);
+                assert_eq!(
+                    (&plan.action, &plan.status, &plan.events),
+                    (&truth.action, &truth.status, &truth.events)
+                );
+            }
+            advance(&mut nightly, &mut world);
+            seen.extend(phase(&nightly));
+            world.tick();
+        }
+    }
+    seen.dedup();
+    assert_eq!(seen, [Scheduled, Pending, Running, Succeeded, Pending, Failed]);
+}
+
+#[test]
 fn each_run_asks_for_certificates_that_are_newer_than_its_time() {
     let mut world = at_rest();
     let mut nightly = nightly("RotateCertificates", &mut world);

@@ -80,7 +80,12 @@ async fn the_last_operation_of_a_cluster_is_measured_by_its_status() {
         ("Failed", "00:01:00", "00:02:00"),
     ] {
         let at = |time: &str| format!("1970-01-01T{time}Z");
-        let status = json!({"phase": phase, "startedAt": at(began), "completedAt": at(ended)});
+        let condition = |type_: &str, holds_in: &str| {
+            let status = if phase == holds_in { "True" } else { "False" };
+            json!({"type": type_, "status": status, "reason": phase, "message": "", "lastTransitionTime": at(ended)})
+        };
+        let conditions = [condition("Ready", "Succeeded"), condition("Stalled", "Failed")];
+        let status = json!({"phase": phase, "conditions": conditions, "startedAt": at(began), "completedAt": at(ended)});
         let spec = json!({"clusterRef": {"name": "core"}, "type": "Restart"});
         let kind = "EtcdOperation";
         world.api.put(
