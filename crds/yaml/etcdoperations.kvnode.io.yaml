@@ -112,7 +112,7 @@ spec:
               schedule:
                 description: |-
                   Repeats the work at these times, as five cron fields: minute, hour, day of month, month, day of week. A time that comes
-                  during a run is left out. Not for ReplaceMember and RecoverQuorum. Default: the work is done once, now.
+                  during a run is left out. Not for RecoverQuorum, nor together with `member`. Default: the work is done once, now.
                 maxLength: 128
                 minLength: 9
                 nullable: true
@@ -201,6 +201,8 @@ spec:
               rule: has(self.schedule) == has(oldSelf.schedule)
             - message: "a repair is not repeated: remove schedule"
               rule: "!has(self.schedule) || !(self.type in ['ReplaceMember', 'RecoverQuorum'])"
+            - message: "work on a named member is not repeated, since the member may be gone or fenced by then: remove member or schedule"
+              rule: "!has(self.schedule) || !has(self.member)"
             - message: "a revision is forgotten only once: with a schedule, set compact.keepRevisions instead"
               rule: "!has(self.schedule) || !has(self.compact) || has(self.compact.keepRevisions)"
             - message: "an operation with a schedule does not end: remove ttlSecondsAfterFinished"

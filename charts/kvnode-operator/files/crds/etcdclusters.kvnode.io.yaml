@@ -514,6 +514,19 @@ spec:
                 - Retain
                 - Delete
                 type: string
+              fencedMembers:
+                description: |-
+                  Members that are not to run, by the names of their pods; fewer than half of `replicas`. Each keeps its volume and stays on the
+                  member list, and the operator does not replace it. It is stopped only while the others are a quorum, and it starts again when
+                  you take its name out.
+                items:
+                  maxLength: 42
+                  minLength: 3
+                  pattern: ^[a-z][-a-z0-9]*-[0-6]$
+                  type: string
+                maxItems: 3
+                type: array
+                x-kubernetes-list-type: set
               hibernated:
                 default: false
                 description: |-
@@ -2654,6 +2667,8 @@ spec:
                 self.bootstrap == oldSelf.bootstrap || (has(self.bootstrap.join) &&
                 has(oldSelf.bootstrap.join) && self.bootstrap.join.endpoints == oldSelf.bootstrap.join.endpoints &&
                 self.bootstrap.join.clientSecretRef == oldSelf.bootstrap.join.clientSecretRef))
+            - message: "the members that are not fenced have to be a quorum: name fewer than half of replicas in fencedMembers; to stop all members set hibernated"
+              rule: "!has(self.fencedMembers) || 2 * self.fencedMembers.size() < self.replicas"
             - message: >-
                 the first of ipFamilies cannot be changed, since Kubernetes keeps it for as
                 long as a Service lives; for a second family set ipFamilyPolicy
@@ -2700,7 +2715,7 @@ spec:
               conditions:
                 description: >-
                   Ready, Available, Progressing, Degraded, TLSReady, BackupHealthy, SpaceLow,
-                  UpdateAvailable, Hibernated, Stalled.
+                  UpdateAvailable, Hibernated, Fenced, Stalled.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -2801,6 +2816,7 @@ spec:
                         Learner: Follows without a vote.
                         Joining: Not in the cluster yet.
                         Hibernated: Does not run, since the cluster hibernates or is only waking.
+                        Fenced: Does not run, since `spec.fencedMembers` names it.
                         Unknown: Cannot be reached.
                       enum:
                       - Leader
@@ -2808,6 +2824,7 @@ spec:
                       - Learner
                       - Joining
                       - Hibernated
+                      - Fenced
                       - Unknown
                       type: string
                     version:
@@ -2965,6 +2982,8 @@ spec:
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
         - message: "version goes on by one minor version at a time from the one that the members stand for (status.version): set the next one first"
           rule: "!has(self.spec.version) || !has(oldSelf.status) || !has(oldSelf.status.version) || !oldSelf.status.version.matches('^[0-9]+[.][0-9]+') || (has(oldSelf.spec.version) && self.spec.version == oldSelf.spec.version) || int(self.spec.version.split('.')[1]) - int(oldSelf.status.version.split('.')[1]) in [-1, 0, 1]"
+        - message: "fencedMembers names a member that this cluster is not to have: use the name of one of its pods, and end a fence before its member is scaled away"
+          rule: "!has(self.spec.fencedMembers) || self.spec.fencedMembers.all(m, m.size() == self.metadata.name.size() + 2 && m.startsWith(self.metadata.name) && int(m.substring(m.size() - 1)) < self.spec.replicas)"
         - message: "bootstrap.join needs tls.provided.peerSecretRef: peers of the cluster to join have to accept the members' certificates"
           rule: "!has(self.spec.bootstrap) || !has(self.spec.bootstrap.join) || (has(self.status) && has(self.status.clusterId)) || (has(self.spec.tls) && has(self.spec.tls.provided) && has(self.spec.tls.provided.peerSecretRef))"
     served: true
