@@ -67,7 +67,7 @@ impl Controller for Backups {
         if plan.delete.is_some() && plan.delete == backup.uid() {
             ctx.writer.delete::<EtcdBackup>(&Seen::object(backup)).await?;
         }
-        if let Some(JobRef { name, uid }) = &plan.outdated_job {
+        if let Some(JobRef { name, uid }) = &plan.unwanted_job {
             let live = Caches::get(&ctx.caches.jobs, &namespace, name);
             if let Some(job) = live.filter(|job| job.uid().as_ref() == Some(uid)) {
                 ctx.writer.delete::<Job>(&Seen::object(job.as_ref())).await?;

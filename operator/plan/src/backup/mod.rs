@@ -66,8 +66,9 @@ pub struct BackupPlan {
     pub finalizer: FinalizerChange,
     /// A Job to create if absent (the backup, or the deletion of its stored object). Never changed.
     pub job: Option<Job>,
-    /// A Job to delete (UID precondition): one of a former spec, which the next pass makes anew, or one that outlives its work.
-    pub outdated_job: Option<JobRef>,
+    /// A Job to delete (UID precondition): one of a former spec, which the next pass makes anew, one that outlives its work, or
+    /// one that cannot start while its backup is being deleted.
+    pub unwanted_job: Option<JobRef>,
     /// UID of this object if retention marked it and it was not deleted since: the operator ended in between.
     pub delete: Option<String>,
     /// The whole status; written only if it differs.

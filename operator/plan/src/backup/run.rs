@@ -49,7 +49,7 @@ pub fn plan_backup(observed: &ObservedBackup) -> BackupPlan {
     let mut plan = BackupPlan {
         finalizer: FinalizerChange::Keep,
         job: None,
-        outdated_job: None,
+        unwanted_job: None,
         delete: None,
         status: observed.backup.status.clone().unwrap_or_default(),
         events: Vec::new(),
@@ -96,7 +96,7 @@ fn end_lingering_job(observed: &ObservedBackup, plan: &mut BackupPlan) {
     let (Some(stored_at), Some(job)) = (stored_at, unfinished) else { return };
     plan.recheck = limits::RECHECK_REST;
     if observed.now.as_second() - stored_at.as_second() >= limits::JOB_LINGERS_SECONDS {
-        plan.outdated_job = Some(JobRef::to(job));
+        plan.unwanted_job = Some(JobRef::to(job));
     }
 }
 
@@ -251,7 +251,7 @@ fn with_job(observed: &ObservedBackup, job: &JobView, plan: &mut BackupPlan) -> 
         JobOutcome::Running
             if !job.terminating && wanted_job(observed).is_ok_and(|wanted| job.is_outdated(&wanted)) =>
         {
-            plan.outdated_job = Some(JobRef::to(job));
+            plan.unwanted_job = Some(JobRef::to(job));
             let message = format!("Job {} is made anew, as the spec says now", job.name);
             Outcome { phase: BackupPhase::Running, reason: Reason::Running, message }
         }
@@ -396,7 +396,7 @@ fn delete(observed: &ObservedBackup, plan: &mut BackupPlan) {
     let at_it = jobs.find(|job| job.outcome == JobOutcome::Running);
     if let Some(job) = at_it.filter(|_| plan.status.key.is_none()) {
         if has_never_run(job) && !job.terminating {
-            plan.outdated_job = Some(JobRef::to(job));
+            plan.unwanted_job = Some(JobRef::to(job));
         }
         plan.recheck = limits::RECHECK_REST;
         return;
@@ -442,7 +442,7 @@ fn delete(observed: &ObservedBackup, plan: &mut BackupPlan) {
 fn await_deletion(job: &JobView, wanted: Option<&Job>, now: Timestamp, plan: &mut BackupPlan) {
     plan.recheck = limits::RECHECK_REST;
     if !job.terminating && wanted.is_some_and(|wanted| job.is_outdated(wanted)) {
-        plan.outdated_job = Some(JobRef::to(job));
+        plan.unwanted_job = Some(JobRef::to(job));
     }
     let Outcome { reason, message, .. } = running(job, now);
     if reason != Reason::Running {

@@ -329,7 +329,7 @@ fn a_job_that_cannot_start_does_not_hold_up_the_deletion() {
     for (job, goes) in [(stuck, true), (pending, false), (tried, false)] {
         seen.job = Some(job);
         let plan = plan_backup(&seen);
-        assert_eq!((plan.outdated_job.is_some(), plan.finalizer), (goes, FinalizerChange::Keep));
+        assert_eq!((plan.unwanted_job.is_some(), plan.finalizer), (goes, FinalizerChange::Keep));
     }
     seen.job = None;
     assert_eq!(plan_backup(&seen).finalizer, FinalizerChange::Remove);
@@ -525,7 +525,7 @@ fn a_job_that_cannot_start_is_made_anew_when_its_spec_is_corrected() {
     let trouble = PodTrouble::Unschedulable { message: "0/3 nodes are available".into() };
     seen.job = Some(JobView { uid: "job".into(), trouble: Some(trouble), ..made });
     let plan = plan_backup(&seen);
-    assert_eq!(plan.outdated_job, None, "it is as the spec says");
+    assert_eq!(plan.unwanted_job, None, "it is as the spec says");
     assert!(message(&plan.status).contains("change spec.jobTemplate"));
     let template = serde_json::json!({"spec": {"tolerations": [{"operator": "Exists"}]}});
     seen.cluster.as_mut().unwrap().spec.job_template = Some(serde_json::from_value(template).unwrap());
@@ -533,12 +533,12 @@ fn a_job_that_cannot_start_is_made_anew_when_its_spec_is_corrected() {
         [(JobActivity::Idle, true), (JobActivity::AtWork, false), (JobActivity::Lingering, false)]
     {
         seen.job.as_mut().unwrap().activity = activity;
-        assert_eq!(plan_backup(&seen).outdated_job.is_some(), replaced, "{activity:?}");
+        assert_eq!(plan_backup(&seen).unwanted_job.is_some(), replaced, "{activity:?}");
     }
     // Without what the new one needs, the old one is not given up.
     seen.job.as_mut().unwrap().activity = JobActivity::Idle;
     seen.secrets.clear();
-    assert_eq!(plan_backup(&seen).outdated_job, None);
+    assert_eq!(plan_backup(&seen).unwanted_job, None);
 }
 
 #[test]
@@ -553,10 +553,10 @@ fn a_job_that_cannot_delete_says_why_and_is_made_anew_when_its_template_is_corre
     let plan = plan_backup(&seen);
     let degraded = find(&plan.status.conditions, ConditionType::Degraded).unwrap();
     assert!(degraded.message.contains("nightly-delete cannot be created: exceeded quota"), "{degraded:?}");
-    assert_eq!((plan.outdated_job, plan.finalizer), (None, FinalizerChange::Keep));
+    assert_eq!((plan.unwanted_job, plan.finalizer), (None, FinalizerChange::Keep));
     let template = serde_json::json!({"spec": {"tolerations": [{"operator": "Exists"}]}});
     seen.backup.spec.job_template = Some(serde_json::from_value(template).unwrap());
-    assert_eq!(plan_backup(&seen).outdated_job.unwrap().name, "nightly-delete");
+    assert_eq!(plan_backup(&seen).unwanted_job.unwrap().name, "nightly-delete");
 }
 
 #[test]
@@ -569,7 +569,7 @@ fn a_job_that_outlives_its_stored_backup_is_deleted() {
     ] {
         let now = now() + jiff::SignedDuration::from_secs(seconds);
         let plan = plan_backup(&ObservedBackup { now, job: Some(job(outcome, "")), ..stored.clone() });
-        assert_eq!(plan.outdated_job.is_some(), goes, "{outcome:?} after {seconds} s");
+        assert_eq!(plan.unwanted_job.is_some(), goes, "{outcome:?} after {seconds} s");
     }
 }
 
