@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::DeletionPolicy;
+use crate::conditions::{ConditionStatus, ConditionType, is};
 use crate::names::{CLUSTER_UID_LABEL, EXPIRED_ANNOTATION};
 use crate::pod_template::PodTemplatePatch;
 use crate::progress::Wait;
@@ -107,7 +108,7 @@ impl Compression {
     }
 }
 
-/// Where a backup stands. Its conditions say the same, and why.
+/// Where a backup stands. It follows from the conditions, which also say why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum BackupPhase {
     /// Not begun; the message says what it waits for.
@@ -131,7 +132,7 @@ pub struct EtcdBackupStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
-    /// Pending, Running, Succeeded or Failed.
+    /// Pending, Running, Succeeded or Failed: the conditions in one word, for tables and selectors. The operator never reads it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phase: Option<BackupPhase>,
     /// What is done or waited for right now. Absent once it has ended.
@@ -200,7 +201,28 @@ pub struct EtcdBackupStatus {
     pub duration_seconds: Option<i64>,
 }
 
+impl BackupPhase {
+    /// What the conditions of a backup come to.
+    pub fn of(conditions: &[Condition]) -> Self {
+        let holds = |type_| is(conditions, type_, ConditionStatus::True);
+        if holds(ConditionType::Ready) {
+            Self::Succeeded
+        } else if holds(ConditionType::Stalled) {
+            Self::Failed
+        } else if holds(ConditionType::Progressing) {
+            Self::Running
+        } else {
+            Self::Pending
+        }
+    }
+}
+
 impl EtcdBackup {
+    /// Where it stands by its conditions.
+    pub fn phase(&self) -> BackupPhase {
+        self.status.as_ref().map_or(BackupPhase::Pending, |status| BackupPhase::of(&status.conditions))
+    }
+
     /// UID of the cluster that this is a backup of: as recorded when it began, or as its schedule said.
     pub fn cluster_uid(&self) -> Option<&str> {
         let recorded = self.status.as_ref().and_then(|status| status.cluster_uid.as_deref());
@@ -209,8 +231,7 @@ impl EtcdBackup {
 
     /// True once it has succeeded or was given up.
     pub fn has_ended(&self) -> bool {
-        let phase = self.status.as_ref().and_then(|status| status.phase);
-        matches!(phase, Some(BackupPhase::Succeeded | BackupPhase::Failed))
+        matches!(self.phase(), BackupPhase::Succeeded | BackupPhase::Failed)
     }
 
     /// True once a schedule's retention gave it up.

@@ -65,7 +65,9 @@ items:
   kind: EtcdBackup
   metadata: {name: hourly-2612211100, namespace: db, creationTimestamp: "2026-12-21T11:00:00Z"}
   spec: {clusterRef: {name: core}, store: {s3: {bucket: backups}}}
-  status: {phase: Succeeded}
+  status:
+    conditions:
+    - {type: Ready, status: "True", reason: Succeeded, message: stored, lastTransitionTime: "2026-12-21T11:00:09Z"}
 # Another cluster's: it is not shown.
 - apiVersion: kvnode.io/v1alpha1
   kind: EtcdBackup

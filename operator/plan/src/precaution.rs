@@ -30,7 +30,7 @@ pub fn unsaved<'a>(facts: &Facts<'a>, risk: Risk, wish: &impl Serialize) -> Opti
     observed.schedules.iter().filter(follows).find_map(|schedule| {
         let name = format!("{}-{wish}", schedule.metadata.name.as_deref().unwrap_or_default());
         let backup = observed.backups.iter().find(|backup| backup.metadata.name.as_ref() == Some(&name));
-        let phase = backup.and_then(|backup| backup.status.as_ref()?.phase);
+        let phase = backup.map(EtcdBackup::phase);
         (phase != Some(BackupPhase::Succeeded)).then_some(Unsaved { risk, schedule, name, backup })
     })
 }
@@ -38,9 +38,8 @@ pub fn unsaved<'a>(facts: &Facts<'a>, risk: Risk, wish: &impl Serialize) -> Opti
 impl Unsaved<'_> {
     /// What the members wait for.
     pub fn waiting(&self) -> Waiting {
-        let status = self.backup.and_then(|backup| backup.status.as_ref());
-        let failed = status.filter(|status| status.phase == Some(BackupPhase::Failed));
-        let failure = failed.map(|status| {
+        let failed = self.backup.filter(|backup| backup.phase() == BackupPhase::Failed);
+        let failure = failed.and_then(|backup| backup.status.as_ref()).map(|status| {
             let ready = find(&status.conditions, ConditionType::Ready);
             let why = ready.map_or("it gave no reason", |ready| ready.message.as_str());
             why.strip_suffix(TRY_AGAIN).unwrap_or(why).to_owned()

@@ -200,8 +200,8 @@ fn resolve(facts: &Facts<'_>, source: &BackupSource) -> Result<RestoreFrom, Wait
         );
     };
     let status = backup.status.clone().unwrap_or_default();
-    match (status.phase, status.key) {
-        (Some(BackupPhase::Succeeded), Some(key)) => Ok(RestoreFrom {
+    match (backup.phase(), status.key) {
+        (BackupPhase::Succeeded, Some(key)) => Ok(RestoreFrom {
             store: backup.spec.store.clone(),
             key,
             sha256: source.sha256.clone().or(status.sha256),
@@ -211,7 +211,7 @@ fn resolve(facts: &Facts<'_>, source: &BackupSource) -> Result<RestoreFrom, Wait
                 .clone()
                 .or_else(|| backup.spec.service_account_name.clone()),
         }),
-        (Some(BackupPhase::Failed), _) => missing(
+        (BackupPhase::Failed, _) => missing(
             format!("EtcdBackup {name} failed; delete this cluster and name a backup that succeeded"),
             Reason::BackupNotReady,
         ),

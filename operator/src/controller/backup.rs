@@ -45,7 +45,7 @@ impl Controller for Backups {
     /// Without its finalizer the object may be gone, so this is the last chance to tell. What keeps a Job from being
     /// made is told before that is tried again. All else is told once the Job that it speaks of was made.
     fn known(plan: &mut BackupPlan) -> Option<News<EtcdBackupStatus>> {
-        let waits = plan.status.phase == Some(BackupPhase::Pending);
+        let waits = BackupPhase::of(&plan.status.conditions) == BackupPhase::Pending;
         (waits || plan.finalizer == FinalizerChange::Remove).then(|| news(plan))
     }
 
@@ -179,7 +179,7 @@ fn measure(ctx: &Context, backup: &EtcdBackup, namespace: &str) {
     if uid.is_none() || backup.cluster_uid() != uid.as_deref() {
         return;
     }
-    let good = backup.status.as_ref().filter(|status| status.phase == Some(BackupPhase::Succeeded));
+    let good = backup.status.as_ref().filter(|_| backup.phase() == BackupPhase::Succeeded);
     if let Some(status) = good
         && let Some(at) = &status.completed_at
     {

@@ -535,6 +535,11 @@ async fn a_result_that_the_caches_lack_is_read_before_it_is_given_up() {
     assert_eq!(phase().await, "Succeeded");
 }
 
+/// The conditions of a backup that has succeeded.
+fn stored() -> Value {
+    json!([{"type": "Ready", "status": "True", "reason": "Succeeded", "message": "", "lastTransitionTime": "2026-11-22T10:00:09Z"}])
+}
+
 #[tokio::test]
 async fn retention_marks_the_very_backup_before_it_deletes_it() {
     let world = World::with_cluster(true).await;
@@ -561,7 +566,7 @@ async fn retention_marks_the_very_backup_before_it_deletes_it() {
                     "annotations": {"kvnode.io/scheduled-for": format!("2026-11-{day}T03:00:00Z")},
                 },
                 "spec": {"clusterRef": {"name": "core"}, "store": {"local": {"claimName": "backups"}}},
-                "status": {"phase": "Succeeded", "key": "k.db"},
+                "status": {"conditions": stored(), "key": "k.db"},
             }),
         );
         world.seen(&world.ctx.caches.backups, &path(day)).await;
@@ -598,7 +603,7 @@ async fn try_pass_over_a_deleted_backup(world: &World) -> Result<Duration, PassE
             "spec": {
                 "clusterRef": {"name": "core"}, "store": {"local": {"claimName": "backups"}}, "deletionPolicy": "Delete",
             },
-            "status": {"phase": "Succeeded", "key": "k.db", "observedGeneration": 1},
+            "status": {"conditions": stored(), "key": "k.db", "observedGeneration": 1},
         }),
     );
     world.seen(&world.ctx.caches.backups, BACKUP).await;

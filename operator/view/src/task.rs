@@ -65,11 +65,11 @@ impl Task {
     /// A backup.
     pub fn of_backup(backup: &EtcdBackup) -> Self {
         let status = backup.status.as_ref();
-        let phase = match status.and_then(|status| status.phase) {
-            None | Some(BackupPhase::Pending) => Phase::Pending,
-            Some(BackupPhase::Running) => Phase::Running,
-            Some(BackupPhase::Succeeded) => Phase::Succeeded,
-            Some(BackupPhase::Failed) => Phase::Failed,
+        let phase = match backup.phase() {
+            BackupPhase::Pending => Phase::Pending,
+            BackupPhase::Running => Phase::Running,
+            BackupPhase::Succeeded => Phase::Succeeded,
+            BackupPhase::Failed => Phase::Failed,
         };
         let conditions = status.map(|status| status.conditions.as_slice()).unwrap_or_default();
         Self::new("EtcdBackup", &backup.metadata, phase, conditions)

@@ -24,7 +24,11 @@ pub fn answer(method: &Method, path: &str, body: &Value) -> (StatusCode, Value) 
     let list = |items: Value| json!({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": items});
     let spec = json!({"replicas": 1, "options": {"quotaBackendBytes": 1 << 30}, "deletionPolicy": "Delete", "auth": {}});
     let cluster = json!({"metadata": named("core"), "spec": spec});
-    let backup = |phase: &str| json!({"metadata": named("nightly"), "spec": {"clusterRef": {"name": "core"}, "store": {}}, "status": {"phase": phase}});
+    let backup = |holds: &str| {
+        json!({"metadata": named("nightly"), "spec": {"clusterRef": {"name": "core"}, "store": {}}, "status": {
+            "conditions": [{"type": holds, "status": "True", "reason": "", "message": "", "lastTransitionTime": "2026-12-21T11:00:00Z"}],
+        }})
+    };
     let stalled = json!({"metadata": named("made"), "spec": {}, "status": {"conditions": [{
         "type": "Stalled", "status": "True", "reason": "DeadlineExceeded", "message": "no such bucket",
         "lastTransitionTime": "2026-12-21T11:00:00Z",
@@ -37,8 +41,8 @@ pub fn answer(method: &Method, path: &str, body: &Value) -> (StatusCode, Value) 
             (StatusCode::CREATED, made)
         }
         Some("core") => (StatusCode::OK, cluster),
-        Some("nightly") => (StatusCode::OK, backup("Succeeded")),
-        Some("failed") => (StatusCode::OK, backup("Failed")),
+        Some("nightly") => (StatusCode::OK, backup("Ready")),
+        Some("failed") => (StatusCode::OK, backup("Stalled")),
         Some("made") => (StatusCode::OK, stalled),
         Some("etcdclusters") => (StatusCode::OK, list(json!([cluster]))),
         Some("etcdbackupschedules") => (StatusCode::OK, list(json!([schedule]))),

@@ -57,7 +57,7 @@ fn beyond(backups: &[&EtcdBackup], phase: BackupPhase, keep: usize) -> Vec<Expir
     let mut of_phase: Vec<&EtcdBackup> = backups
         .iter()
         .copied()
-        .filter(|b| b.status.as_ref().and_then(|s| s.phase) == Some(phase))
+        .filter(|b| b.phase() == phase)
         .filter(|b| b.metadata.deletion_timestamp.is_none())
         .collect();
     of_phase.sort_by_key(|b| Reverse((scheduled_for(b), b.metadata.name.clone())));

@@ -362,7 +362,7 @@ fn tell(observed: &ObservedBackup, plan: &mut BackupPlan, outcome: &Outcome) {
         let generation = plan.status.observed_generation;
         set_condition(&mut plan.status.conditions, condition, generation, observed.now);
     }
-    plan.status.phase = Some(outcome.phase);
+    plan.status.phase = Some(BackupPhase::of(&plan.status.conditions));
     plan.status.waiting = matches!(outcome.phase, BackupPhase::Pending | BackupPhase::Running)
         .then(|| Wait::on(before.waiting.as_ref(), outcome.reason, &outcome.message, observed.now));
     // What has ended is told here once, whatever was told of an attempt before.

@@ -232,10 +232,6 @@ pub fn of_schedule(
     }
 }
 
-fn phase(backup: &EtcdBackup) -> Option<BackupPhase> {
-    backup.status.as_ref().and_then(|s| s.phase)
-}
-
 fn completed(backup: &EtcdBackup) -> Option<Timestamp> {
     backup.status.as_ref().and_then(|s| s.completed_at.as_ref()).map(|t| t.0)
 }
@@ -246,7 +242,7 @@ fn describe_backups(observed: &ObservedSchedule, status: &mut EtcdBackupSchedule
         status.last_successful_time = None;
         status.last_successful_backup = None;
     }
-    let succeeded = made(observed).filter(|b| phase(b) == Some(BackupPhase::Succeeded));
+    let succeeded = made(observed).filter(|b| b.phase() == BackupPhase::Succeeded);
     let newest = succeeded.max_by_key(|b| (completed(b), b.metadata.name.clone()));
     if let Some(newest) = newest {
         status.last_successful_time = completed(newest).map(Time);
@@ -282,13 +278,13 @@ fn healthy(observed: &ObservedSchedule, clock: Option<&Clock>) -> NewCondition {
         return condition(ConditionStatus::Unknown, Reason::ClusterMissing, message);
     };
     let finished = made(observed).filter(|b| b.has_ended()).max_by_key(|b| (scheduled_for(b), completed(b)));
-    if let Some(failed) = finished.filter(|b| phase(b) == Some(BackupPhase::Failed)) {
+    if let Some(failed) = finished.filter(|b| b.phase() == BackupPhase::Failed) {
         let name = failed.metadata.name.clone().unwrap_or_default();
         let message = format!("the newest backup, {name}, failed; see its conditions");
         return condition(ConditionStatus::False, Reason::BackupFailing, message);
     }
     let succeeded =
-        made(observed).filter(|b| phase(b) == Some(BackupPhase::Succeeded)).filter_map(completed).max();
+        made(observed).filter(|b| b.phase() == BackupPhase::Succeeded).filter_map(completed).max();
     // From the younger of the two on there is something to wait for.
     let metas = [&observed.schedule.metadata, &cluster.metadata];
     let created = metas.iter().filter_map(|meta| Some(meta.creation_timestamp.as_ref()?.0)).max();

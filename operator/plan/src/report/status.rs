@@ -107,10 +107,8 @@ fn cluster_id(told: &Told<'_>) -> Option<String> {
 fn last_backup(backups: &[EtcdBackup], cluster_uid: &str) -> Option<Time> {
     backups
         .iter()
-        .filter(|b| b.cluster_uid() == Some(cluster_uid))
-        .filter_map(|b| b.status.as_ref())
-        .filter(|s| s.phase == Some(BackupPhase::Succeeded))
-        .filter_map(|s| s.completed_at.clone())
+        .filter(|b| b.cluster_uid() == Some(cluster_uid) && b.phase() == BackupPhase::Succeeded)
+        .filter_map(|b| b.status.as_ref()?.completed_at.clone())
         .max()
 }
 

@@ -51,29 +51,38 @@ pub fn succeeded(name: &str, cluster: &str) -> EtcdBackup {
         s3.ca_secret_ref = None;
     }
     done.status = Some(EtcdBackupStatus {
-        phase: Some(BackupPhase::Succeeded),
         key: Some(format!("db/core/{name}-0a1b2c3d.db")),
         sha256: Some("cd".repeat(32)),
         stored_size_bytes: Some(20_512),
-        completed_at: Some(Time(now())),
-        ..EtcdBackupStatus::default()
+        ..finished(now(), None)
     });
     done
 }
 
 /// The status of a backup that ends now, well or with this failure.
 pub fn finished(now: Timestamp, failure: Option<&str>) -> EtcdBackupStatus {
-    let (phase, is_ready, reason, message) = match failure {
-        None => (BackupPhase::Succeeded, ConditionStatus::True, Reason::Succeeded, "stored".to_owned()),
-        Some(why) => {
-            let message = format!("{why}; create another EtcdBackup to try again");
-            (BackupPhase::Failed, ConditionStatus::False, Reason::JobFailed, message)
-        }
-    };
-    let ready = NewCondition { type_: ConditionType::Ready, status: is_ready, reason, message };
     let mut status =
-        EtcdBackupStatus { phase: Some(phase), completed_at: Some(Time(now)), ..Default::default() };
-    set_condition(&mut status.conditions, ready, None, now);
+        in_phase(if failure.is_some() { BackupPhase::Failed } else { BackupPhase::Succeeded }, now);
+    if let Some(why) = failure {
+        let (type_, reason) = (ConditionType::Ready, Reason::JobFailed);
+        let message = format!("{why}; create another EtcdBackup to try again");
+        let ready = NewCondition { type_, status: ConditionStatus::False, reason, message };
+        set_condition(&mut status.conditions, ready, None, now);
+    }
+    status
+}
+
+/// A status whose conditions come to a phase. It lacks the field of that name, so no decision can depend on that field.
+pub fn in_phase(phase: BackupPhase, now: Timestamp) -> EtcdBackupStatus {
+    let (type_, reason, completed_at) = match phase {
+        BackupPhase::Pending => (ConditionType::Degraded, Reason::SecretMissing, None),
+        BackupPhase::Running => (ConditionType::Progressing, Reason::Running, None),
+        BackupPhase::Succeeded => (ConditionType::Ready, Reason::Succeeded, Some(Time(now))),
+        BackupPhase::Failed => (ConditionType::Stalled, Reason::JobFailed, Some(Time(now))),
+    };
+    let mut status = EtcdBackupStatus { completed_at, ..EtcdBackupStatus::default() };
+    let holds = NewCondition { type_, status: ConditionStatus::True, reason, message: String::new() };
+    set_condition(&mut status.conditions, holds, None, now);
     status
 }
 
@@ -577,8 +586,7 @@ fn a_job_that_outlives_its_stored_backup_is_deleted() {
 fn a_kept_backup_needs_no_secrets() {
     let mut seen = observed();
     assert!(!wanted_backup_secrets(&seen.backup, seen.cluster.as_ref()).is_empty());
-    seen.backup.status =
-        Some(EtcdBackupStatus { phase: Some(BackupPhase::Failed), ..EtcdBackupStatus::default() });
+    seen.backup.status = Some(in_phase(BackupPhase::Failed, now()));
     assert!(wanted_backup_secrets(&seen.backup, seen.cluster.as_ref()).is_empty());
     seen.backup.metadata.deletion_timestamp = Some(Time(now()));
     assert!(!wanted_backup_secrets(&seen.backup, seen.cluster.as_ref()).is_empty());

@@ -1,6 +1,6 @@
 //! Backups by the clock, and which may go.
 
-use crds::backup::BackupPhase;
+use crds::backup::{BackupPhase, EtcdBackupStatus};
 use crds::conditions::{ConditionStatus, ConditionType, NewCondition, find, set_condition};
 use crds::schedule::EtcdBackupScheduleStatus;
 use crds::{EtcdBackup, EtcdBackupSchedule, Reason};
@@ -54,13 +54,12 @@ fn condition(plan: &SchedulePlan, type_: ConditionType) -> (String, String) {
 fn stored(plan: &SchedulePlan, phase: Option<BackupPhase>) -> EtcdBackup {
     let mut backup = plan.create.clone().expect("a backup is created");
     backup.metadata.uid = backup.metadata.name.clone();
-    let status = crds::backup::EtcdBackupStatus {
-        phase,
-        completed_at: phase.map(|_| Time(at("2026-11-23T03:01:00Z"))),
-        ..Default::default()
-    };
-    backup.status = Some(status);
+    backup.status = Some(phase.map(status_in).unwrap_or_default());
     backup
+}
+
+fn status_in(phase: BackupPhase) -> EtcdBackupStatus {
+    crate::backups::in_phase(phase, at("2026-11-23T03:01:00Z"))
 }
 
 #[test]
@@ -131,7 +130,7 @@ fn two_backups_never_run_at_once() {
     let plan = plan_schedule(&seen);
     assert!(plan.create.is_none());
     assert!(condition(&plan, ConditionType::Ready).1.contains("waits for nightly-2611210300 to end"));
-    seen.backups[0].status.as_mut().unwrap().phase = Some(BackupPhase::Succeeded);
+    seen.backups[0].status = Some(status_in(BackupPhase::Succeeded));
     assert!(plan_schedule(&seen).create.is_some());
 }
 
@@ -397,8 +396,8 @@ fn backups_get_the_schedules_wish_for_what_they_store() {
 fn what_a_cluster_is_yet_to_begin_from_stays() {
     let mut seen = observed("0 3 * * *", "2026-11-25T12:00:00Z");
     seen.backups = days(21, 25);
-    let failed = Some(BackupPhase::Failed);
-    seen.backups.iter_mut().take(2).for_each(|b| b.status.as_mut().unwrap().phase = failed);
+    let failed = status_in(BackupPhase::Failed).conditions;
+    seen.backups.iter_mut().take(2).for_each(|b| b.status.as_mut().unwrap().conditions.clone_from(&failed));
     let gone = |seen: &ObservedSchedule| -> Vec<String> {
         plan_schedule(seen).delete.into_iter().map(|expired| expired.name).collect()
     };
@@ -505,7 +504,7 @@ proptest! {
             seen.backups.push(stored(&plan_schedule(&one), phase));
         }
         let gone: Vec<String> = plan_schedule(&seen).delete.into_iter().map(|e| e.name).collect();
-        let of = |phase| seen.backups.iter().filter(move |b| b.status.as_ref().unwrap().phase == Some(phase));
+        let of = |phase| seen.backups.iter().filter(move |b| b.phase() == phase);
         let name = |b: &EtcdBackup| b.metadata.name.clone().unwrap();
         let kept = of(BackupPhase::Succeeded).filter(|b| !gone.contains(&name(b))).count();
         let keep = usize::try_from(keep).unwrap();
