@@ -9,7 +9,7 @@ use crate::cluster::DeletionPolicy;
 use crate::conditions::{ConditionStatus, ConditionType, is};
 use crate::names::{CLUSTER_UID_LABEL, EXPIRED_ANNOTATION};
 use crate::pod_template::PodTemplatePatch;
-use crate::progress::Wait;
+use crate::progress::{Transfer, Wait};
 use crate::store::{BackupStore, NameRef};
 
 /// Jobs run the operator's own image and nothing else: it holds the keys of the members and of the store.
@@ -40,6 +40,7 @@ pub(crate) const JOB_ACCOUNT_WORDS: &str = "serviceAccountName cannot be set her
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
     printcolumn(name = "Total-Size", type_ = "string", json_path = ".status.totalSize"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(name = "Transfer", type_ = "string", json_path = ".status.transfer.summary", priority = 1),
     printcolumn(name = "Hash", type_ = "string", json_path = ".status.hash", priority = 1),
     printcolumn(name = "Revision", type_ = "integer", json_path = ".status.revision", priority = 1),
     printcolumn(name = "Total-Keys", type_ = "integer", json_path = ".status.totalKeys", priority = 1),
@@ -138,6 +139,13 @@ pub struct EtcdBackupStatus {
     /// What is done or waited for right now. Absent once it has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<Wait>,
+    /// How many bytes the Job has moved. Absent while it does not run.
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "crate::progress::if_readable"
+    )]
+    pub transfer: Option<Transfer>,
     /// UID of the EtcdCluster that this is a backup of. A cluster that was made again under the same name has another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_uid: Option<String>,

@@ -17,7 +17,7 @@ use crate::bootstrap::{BackupSource, Bootstrap, JoinSource};
 use crate::maintenance::MaintenanceWindow;
 use crate::names::{ClusterNames, PAUSED_ANNOTATION};
 use crate::pod_template::PodTemplatePatch;
-use crate::progress::{OperationProgress, Wait};
+use crate::progress::{OperationProgress, Transfer, Wait};
 use crate::service::{ClientService, IpFamily, IpFamilyPolicy};
 use crate::store::NameRef;
 
@@ -71,6 +71,7 @@ const FENCE_RULE: &str = "!has(self.spec.fencedMembers) || self.spec.fencedMembe
     printcolumn(name = "Leader", type_ = "string", json_path = ".status.leader", priority = 1),
     printcolumn(name = "Target", type_ = "integer", json_path = ".spec.replicas", priority = 1),
     printcolumn(name = "Certs", type_ = "string", json_path = ".status.certificatesExpire", priority = 1),
+    printcolumn(name = "Transfer", type_ = "string", json_path = ".status.transfer.summary", priority = 1),
     printcolumn(
         name = "Message",
         type_ = "string",
@@ -647,6 +648,13 @@ pub struct EtcdClusterStatus {
     /// What is done or waited for right now. Absent at rest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<Wait>,
+    /// How many bytes the Job of a restore has moved. Absent while it does not run.
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "crate::progress::if_readable"
+    )]
+    pub transfer: Option<Transfer>,
     /// End of the newest successful backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_backup_time: Option<Time>,

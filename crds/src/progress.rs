@@ -122,6 +122,49 @@ impl Progress {
     }
 }
 
+/// Which way the bytes of a backup go.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum TransferStage {
+    /// From a member into the store.
+    Snapshot,
+    /// From the store, to verify what was just stored.
+    ReadBack,
+    /// From the store, to restore it or to verify what an earlier attempt stored.
+    Download,
+}
+
+impl TransferStage {
+    /// The name as status shows it.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Snapshot => "Snapshot",
+            Self::ReadBack => "ReadBack",
+            Self::Download => "Download",
+        }
+    }
+}
+
+/// How far a Job is with the bytes of a backup.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Transfer {
+    /// Which way the bytes go. Each stage counts from zero.
+    pub stage: TransferStage,
+    /// Bytes that were moved.
+    pub done_bytes: i64,
+    /// Bytes in all.
+    pub total_bytes: i64,
+    /// Stage and bytes, for the table.
+    pub summary: String,
+    /// When the stage began.
+    pub started_at: Time,
+    /// When these figures were read. They stay while the Job moves nothing or does not answer.
+    pub updated_at: Time,
+    /// When the stage ends at the pace so far. Absent until there is a pace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub estimated_end: Option<Time>,
+}
+
 /// What is done or waited for right now, why, and since when.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]

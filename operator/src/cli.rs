@@ -146,6 +146,9 @@ pub struct BackupArgs {
     /// Directory with room for one copy of the database.
     #[arg(long)]
     pub scratch_dir: PathBuf,
+    /// Port on which to tell how many bytes were moved, on all addresses. Without it only the log tells that.
+    #[arg(long)]
+    pub progress_port: Option<u16>,
     /// File that receives the result or the reason of failure.
     #[arg(long, default_value = TERMINATION_LOG)]
     pub termination_log: PathBuf,
@@ -212,6 +215,9 @@ pub struct RestoreArgs {
     /// UID of the `EtcdCluster`, which is the new cluster's token.
     #[arg(long)]
     pub cluster_uid: String,
+    /// Port on which to tell how many bytes were moved, on all addresses. Without it only the log tells that.
+    #[arg(long)]
+    pub progress_port: Option<u16>,
     /// File that receives the result or the reason of failure.
     #[arg(long, default_value = TERMINATION_LOG)]
     pub termination_log: PathBuf,

@@ -1,6 +1,7 @@
-//! Health and metrics over plain HTTP/1.1. Any pod may ask, so a connection is for one request, few are open at once, and
-//! none for long. Never: anything that needs authentication, or that changes something.
+//! Health, metrics and the progress of Jobs over plain HTTP/1.1. Any pod may ask, so a connection is for one request, few are open at
+//! once, and none for long. Never: anything that needs authentication, or that changes something.
 
+use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -62,8 +63,12 @@ struct Shared {
 }
 
 /// Serves for as long as the process runs.
-pub async fn serve(mut listener: TcpListener, metrics: Arc<Metrics>, readiness: Readiness) {
-    let router = router(metrics, readiness);
+pub async fn serve(listener: TcpListener, metrics: Arc<Metrics>, readiness: Readiness) {
+    serve_routes(listener, router(metrics, readiness)).await;
+}
+
+/// Serves these routes for as long as it is polled.
+pub async fn serve_routes(mut listener: TcpListener, router: Router) -> Infallible {
     // A probe is heard, whatever else is open.
     let mut observers = Newest::of(limits::OBSERVERS);
     loop {

@@ -31,7 +31,7 @@ pub mod store;
 pub mod traces;
 
 use cli::{Cli, Command};
-use jobs::JobError;
+use jobs::{JobError, progress};
 use traces::Traces;
 
 /// Parses the command line and runs it to its end.
@@ -69,12 +69,18 @@ pub fn run() -> ExitCode {
 async fn dispatch(command: Command) -> ExitCode {
     match command {
         Command::Run(args) => run::main(args).await,
-        Command::Backup(args) => job("backup", &args.termination_log.clone(), jobs::backup::run(args)).await,
+        Command::Backup(args) => {
+            let (log, listener) =
+                (args.termination_log.clone(), args.progress_port.and_then(progress::listen));
+            job("backup", &log, progress::served(listener, Box::pin(jobs::backup::run(args)))).await
+        }
         Command::FetchBackup(args) => {
             job("fetch-backup", &args.termination_log.clone(), jobs::fetch::run(args)).await
         }
         Command::RestoreBackup(args) => {
-            job("restore-backup", &args.termination_log.clone(), jobs::restore::run(args)).await
+            let (log, listener) =
+                (args.termination_log.clone(), args.progress_port.and_then(progress::listen));
+            job("restore-backup", &log, progress::served(listener, Box::pin(jobs::restore::run(args)))).await
         }
         Command::DeleteBackup(args) => {
             job("delete-backup", &args.termination_log.clone(), jobs::delete::run(args)).await

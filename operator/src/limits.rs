@@ -129,5 +129,7 @@ pub const STORE_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 pub const STORE_READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// Seconds between two progress lines in a Job's log.
 pub const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+/// Bytes of a Job's answer about its progress: it has a word and three numbers.
+pub const PROGRESS_BYTES: usize = 1024;
 /// Kubernetes keeps 4096 bytes of a termination message; a longer one would be cut in the middle of the JSON.
 pub const TERMINATION_MESSAGE_BYTES: usize = 4096;

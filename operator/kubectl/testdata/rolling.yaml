@@ -14,3 +14,12 @@ items:
     - {name: core-0, id: a0, role: Leader, learner: false, healthy: "True"}
     - {name: core-1, id: a1, role: Follower, learner: false, healthy: "True"}
     - {name: core-2, id: a2, role: Unknown, learner: false, healthy: "Unknown"}
+- apiVersion: kvnode.io/v1alpha1
+  kind: EtcdBackup
+  metadata: {name: core-x7k2p, namespace: db, creationTimestamp: "2026-12-21T11:19:00Z"}
+  spec: {clusterRef: {name: core}, store: {s3: {bucket: backups}}}
+  status:
+    conditions:
+    - {type: Ready, status: "False", reason: Running, message: Job core-x7k2p-backup runs, lastTransitionTime: "2026-12-21T11:19:00Z"}
+    - {type: Progressing, status: "True", reason: Running, message: Job core-x7k2p-backup runs, lastTransitionTime: "2026-12-21T11:19:00Z"}
+    transfer: {stage: Snapshot, doneBytes: 40000000, totalBytes: 120000000, summary: "Snapshot: 40 MB of 120 MB", startedAt: "2026-12-21T11:19:05Z", updatedAt: "2026-12-21T11:19:55Z"}

@@ -43,6 +43,7 @@ mod restore;
 mod rollout;
 mod safety;
 pub mod ticket;
+pub mod transfer;
 pub mod user;
 pub mod validate;
 pub mod version;

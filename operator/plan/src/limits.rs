@@ -20,6 +20,9 @@ pub const RECHECK_IDLE: Duration = Duration::from_secs(60);
 /// How soon to look again at what is done and only waits to be deleted: a watch reports every change of it.
 pub const RECHECK_DONE: Duration = Duration::from_secs(3600);
 
+/// Time between two figures of a transfer in a status. Each is a write, and each write begins another pass.
+pub const TRANSFER_TOLD: Duration = Duration::from_secs(10);
+
 /// How long a Job may go on after its backup was stored. Kubernetes completes it within seconds if nothing else runs in its pod.
 pub const JOB_LINGERS_SECONDS: i64 = 60;
 

@@ -2,7 +2,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   annotations:
-    kvnode.io/template-hash: 110353a018bb538c
+    kvnode.io/template-hash: 4a35df563a957780
   labels:
     app.kubernetes.io/component: backup
     app.kubernetes.io/instance: core
@@ -48,6 +48,7 @@ spec:
         - --scratch-dir=/scratch
         - --compression=none
         - --cluster-uid=3f1c7a52-0000-4000-8000-000000000001
+        - --progress-port=2382
         - --cluster-id=f6d4
         - >-
           --store={"s3":{"bucket":"backups","region":"us-east-1","endpoint":"https://s3.storage.svc:9000","forcePathStyle":true}}

@@ -2,7 +2,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   annotations:
-    kvnode.io/template-hash: 96488acfd6d8fa66
+    kvnode.io/template-hash: cd49357a78131cf1
   labels:
     app.kubernetes.io/component: restore
     app.kubernetes.io/instance: core
@@ -51,6 +51,7 @@ spec:
         - --member-id=f6d4f16692681f39
         - --cluster-id=d5c94ed7c1a6bc19
         - --cluster-uid=3f1c7a52-0000-4000-8000-000000000001
+        - --progress-port=2382
         image: operator:test
         name: operator
         resources:

@@ -11,6 +11,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::{Resource, ResourceExt};
 use operator_plan::backup::{BackupPlan, BackupResult, FinalizerChange, JobRef, ObservedBackup, plan_backup};
 use operator_plan::observed::JobView;
+use operator_plan::transfer::PORT;
 use operator_plan::wanted_backup_secrets;
 
 use super::caches::Caches;
@@ -20,6 +21,7 @@ use super::finalizer::{self, Finalizer};
 use super::pass::{Controller, Done, PassError};
 use super::refused;
 use super::report::News;
+use super::transfer;
 use super::write::Seen;
 use crate::metrics::BackupFigures;
 
@@ -156,7 +158,9 @@ async fn job_with_result(
         return Ok(job);
     }
     if !job.as_ref().is_some_and(BackupResult::is_lost) {
-        return Ok(with_refusal(ctx, namespace, job).await);
+        let Some(job) = with_refusal(ctx, namespace, job).await else { return Ok(None) };
+        let pods = children::pods_of_job(cached_pods, name);
+        return Ok(Some(transfer::of_job(&ctx.http, job, &pods, PORT).await));
     }
     let pods = children::read_pods_of_job(ctx, namespace, name).await?;
     Ok(job_view(ctx, namespace, backup, name, &pods))

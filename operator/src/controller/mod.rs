@@ -38,6 +38,7 @@ pub mod refused;
 pub mod report;
 pub mod rights;
 pub mod schedule;
+pub mod transfer;
 pub mod user;
 pub mod write;
 

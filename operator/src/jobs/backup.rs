@@ -7,6 +7,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crds::progress::TransferStage;
 use kvnode_storage::status::{Status, status};
 use kvnode_storage::trailer::{Checked, TrailerCheck};
 use kvnode_storage::vfs::RealDisk;
@@ -158,7 +159,7 @@ async fn receive(
     let mut file = File::create(scratch).await.map_err(|e| file_error("creating", scratch, e))?;
     let mut stream = source.client.snapshot().await?;
     let mut check = TrailerCheck::default();
-    let mut progress = Progress::new("snapshot", None);
+    let mut progress = Progress::new(TransferStage::Snapshot, None);
     let mut version = None;
     while let Some(part) = source.client.next_blob(&mut stream).await? {
         if progress.bytes() == 0 {

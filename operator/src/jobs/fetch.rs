@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use bytes::{Buf, Bytes};
+use crds::progress::TransferStage;
 use futures::StreamExt;
 use kvnode_storage::trailer::{TrailerCheck, hex};
 use object_store::ObjectStoreExt;
@@ -80,7 +81,7 @@ pub async fn download(target: &Target, expected: &Expected, partial: &Path) -> R
         return Err(damaged(format!("it has {} bytes, the backup had {size}", answer.meta.size)));
     }
     let size_bytes = answer.meta.size;
-    let mut progress = Progress::new("download", Some(size_bytes));
+    let mut progress = Progress::new(TransferStage::Download, Some(size_bytes));
     let mut file = File::create(partial).await.map_err(|e| file_error("creating", partial, e))?;
     let (mut hash, mut check, mut decoder) =
         (Sha256::new(), TrailerCheck::default(), Decoder::Undecided(Vec::new()));

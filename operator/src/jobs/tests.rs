@@ -211,6 +211,7 @@ fn backup_args(dir: &TempDir, address: SocketAddr, object: &str, compression: Co
         cluster_id: Some(9),
         compression,
         scratch_dir: dir.path().join("scratch"),
+        progress_port: None,
         termination_log: dir.path().join("log"),
     }
 }
@@ -268,6 +269,7 @@ fn restore_args(dir: &TempDir, object: &str) -> RestoreArgs {
         member_id: 0xf6d4,
         cluster_id: 0xd5c9,
         cluster_uid: "uid".to_owned(),
+        progress_port: None,
         termination_log: dir.path().join("log"),
     }
 }

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use aws_lc_rs::hmac;
 use bytes::Bytes;
+use crds::progress::TransferStage;
 use futures::StreamExt;
 use kvnode_storage::trailer::hex;
 use object_store::{
@@ -213,7 +214,7 @@ pub(super) async fn read_back(target: &Target, stored: &Stored) -> Result<(), Jo
     let is_ours = stored.e_tag.is_some() && answer.meta.e_tag == stored.e_tag;
     let mut parts = answer.into_stream();
     let mut hash = Sha256::new();
-    let mut progress = Progress::new("read-back", Some(stored.bytes));
+    let mut progress = Progress::new(TransferStage::ReadBack, Some(stored.bytes));
     while let Some(part) = parts.next().await {
         let part = part.map_err(|e| target.explain(Doing::Reading, e))?;
         hash.update(&part);

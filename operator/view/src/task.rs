@@ -4,7 +4,7 @@ use crds::backup::BackupPhase;
 use crds::cluster::EtcdClusterStatus;
 use crds::conditions::{ConditionStatus, ConditionType, find, is};
 use crds::operation::OperationPhase;
-use crds::progress::Progress;
+use crds::progress::{Progress, Transfer};
 use crds::{EtcdBackup, EtcdCluster, EtcdOperation, EtcdUser, Reason};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
@@ -72,7 +72,8 @@ impl Task {
             BackupPhase::Failed => Phase::Failed,
         };
         let conditions = status.map(|status| status.conditions.as_slice()).unwrap_or_default();
-        Self::new("EtcdBackup", &backup.metadata, phase, conditions)
+        let transfer = status.and_then(|status| status.transfer.as_ref());
+        Self::new("EtcdBackup", &backup.metadata, phase, conditions).with(transfer)
     }
 
     /// An operation. One that waits for its schedule has nothing left to do.
@@ -110,7 +111,8 @@ impl Task {
             false => Phase::Running,
         };
         let steps = status.and_then(|status| status.operation.as_ref()).map(|work| steps(&work.progress));
-        Self { steps, ..Self::new("EtcdCluster", &cluster.metadata, phase, conditions) }
+        let transfer = status.and_then(|status| status.transfer.as_ref());
+        Self { steps, ..Self::new("EtcdCluster", &cluster.metadata, phase, conditions) }.with(transfer)
     }
 
     /// A cluster that was just made: the work is done when it is ready, and has failed when waiting does not help.
@@ -135,6 +137,12 @@ impl Task {
             message: message.unwrap_or_else(|| "the operator has not looked at it yet".to_owned()),
             steps: None,
         }
+    }
+
+    /// The same, with how many bytes its Job has moved.
+    fn with(self, transfer: Option<&Transfer>) -> Self {
+        let Some(transfer) = transfer else { return self };
+        Self { message: format!("{} ({})", self.message, plain(&transfer.summary)), ..self }
     }
 
     /// True until it is done or given up.

@@ -22,6 +22,7 @@ use crate::observed::{JobActivity, JobOutcome, JobView, PodTrouble, has_finalize
 use crate::report::{Note, NoteKind, Related};
 use crate::resources::{BackedUpCluster, JobContext, backup_job, delete_job, job_templates, object_key};
 use crate::restore::store_trouble;
+use crate::transfer;
 use crate::validate::check_size;
 
 /// How the message of a backup that failed ends.
@@ -83,6 +84,7 @@ pub fn plan_backup(observed: &ObservedBackup) -> BackupPlan {
         None => begin(observed, &mut plan),
     };
     plan.recheck = recheck(job(observed), &outcome);
+    plan.status.transfer = transfer::told(job(observed), plan.status.transfer.as_ref(), observed.now);
     tell(observed, &mut plan, &outcome);
     plan
 }
@@ -111,11 +113,12 @@ fn result_is_lost(observed: &ObservedBackup) -> bool {
 }
 
 fn recheck(job: Option<&JobView>, outcome: &Outcome) -> Duration {
-    // No watch reports that a pod is refused.
+    // No watch reports that a pod is refused, or how far it is.
     let lacks_pod = job.is_some_and(|job| job.lacks_pod);
     match outcome.phase {
         BackupPhase::Pending => limits::RECHECK_REST,
         BackupPhase::Running if lacks_pod => limits::RECHECK_REST,
+        BackupPhase::Running if job.is_some_and(transfer::is_at_work) => limits::TRANSFER_TOLD,
         BackupPhase::Running | BackupPhase::Succeeded | BackupPhase::Failed => limits::RECHECK_IDLE,
     }
 }
@@ -305,7 +308,7 @@ fn running(job: &JobView, now: Timestamp) -> Outcome {
             (Some(said), 1..) => {
                 running(Reason::JobFailed, format!("an attempt of Job {name} failed and is repeated: {said}"))
             }
-            _ => running(Reason::Running, format!("Job {name} runs; its log tells how far it is")),
+            _ => running(Reason::Running, format!("Job {name} runs")),
         },
     }
 }

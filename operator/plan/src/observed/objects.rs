@@ -15,6 +15,7 @@ use crate::fencing;
 use crate::ids::Ordinal;
 use crate::limits;
 use crate::resources::{JOB_CONTAINER, MEMBER_CONTAINER};
+use crate::transfer::Moved;
 
 /// UID of the controlling owner, if any: lists by name never authorise a change.
 pub fn owner_uid(meta: &ObjectMeta) -> Option<&str> {
@@ -416,6 +417,8 @@ pub struct JobView {
     pub template_hash: Option<String>,
     /// What our container does.
     pub activity: JobActivity,
+    /// How far it says it is, if it was asked and has answered.
+    pub moved: Option<Moved>,
     /// What keeps its pod from working.
     pub trouble: Option<PodTrouble>,
     /// True while it is at it and none of its pods is there, or all have ended.
@@ -462,6 +465,7 @@ impl JobView {
                 .as_ref()
                 .and_then(|a| a.get(names::TEMPLATE_HASH_ANNOTATION).cloned()),
             activity: ours.activity,
+            moved: None,
             trouble: pods
                 .iter()
                 .filter(|p| p.metadata.deletion_timestamp.is_none())

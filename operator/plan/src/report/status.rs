@@ -20,6 +20,7 @@ use crate::hold::Hold;
 use crate::observed::authentication;
 use crate::pki::CertificatesPlan;
 use crate::resources::{MemberTemplate, member_selector_text};
+use crate::transfer;
 use crate::validate::Mode;
 use crate::volumes;
 use crate::waiting::Waiting;
@@ -71,6 +72,7 @@ pub(crate) fn cluster(told: &Told<'_>) -> Report {
         auth: authentication(&observed.answers).map(auth).or_else(|| before.auth.clone()),
         operation,
         waiting,
+        transfer: transfer::told(observed.restore_job.as_ref(), before.transfer.as_ref(), observed.now),
     };
     let (operation, waiting) = (status.operation.as_ref(), status.waiting.as_ref());
     for condition in conditions(told, operation, waiting, &before.conditions) {

@@ -10,6 +10,7 @@ use super::statefulset::{Access, mount, secret_volume};
 use super::store::{StoreAccess, store_access};
 use super::{Component, NotAPod, controller, labels};
 use crate::observed::Settings;
+use crate::transfer;
 
 const TLS_DIR: &str = "/etc/kvnode/tls/operator";
 /// Attempts after the first: a store that is away for a moment does not lose the run.
@@ -66,6 +67,7 @@ pub fn backup_job(
         format!("--scratch-dir={SCRATCH_DIR}"),
         format!("--compression={}", backup.spec.compression.as_str()),
         format!("--cluster-uid={}", cluster.uid),
+        format!("--progress-port={}", transfer::PORT),
     ];
     arguments.extend(cluster.id.as_ref().map(|id| format!("--cluster-id={id}")));
     arguments.append(&mut access.arguments);

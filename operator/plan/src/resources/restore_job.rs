@@ -12,6 +12,7 @@ use kvnode_contract::{bootstrap_member_id, cluster_id};
 
 use super::{Component, NotAPod, labels_without_owner, metadata};
 use crate::observed::Settings;
+use crate::transfer;
 use crate::validate::{ValidatedCluster, quantity_bytes};
 
 const DATA_MOUNT: &str = "/var/lib/kvnode";
@@ -78,6 +79,7 @@ pub fn restore_job(
         format!("--member-id={}", member.hex16()),
         format!("--cluster-id={}", cluster_id(&[member]).hex16()),
         format!("--cluster-uid={}", cluster.token),
+        format!("--progress-port={}", transfer::PORT),
     ]);
     // Not on the data volume: nothing of the download may be left there. The second copy has the raised revision.
     job::add_scratch(&mut access, &cluster.spec.storage.size, 2);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crds::backup::{BackupPhase, EtcdBackupStatus};
 use crds::conditions::{ConditionStatus, ConditionType, NewCondition, find, is, set_condition};
 use crds::names::STORED_OBJECT_FINALIZER;
+use crds::progress::TransferStage;
 use crds::{EtcdBackup, Reason};
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
@@ -13,6 +14,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use operator_plan::backup::{FinalizerChange, ObservedBackup, plan_backup};
 use operator_plan::observed::{JobActivity, JobOutcome, JobView, PodTrouble, Refusal, TokenEndpoints};
 use operator_plan::resources::job_templates;
+use operator_plan::transfer::Moved;
 use operator_plan::validate::TOO_LARGE_ANNOTATION;
 use operator_plan::wanted_backup_secrets;
 
@@ -138,6 +140,7 @@ fn job(outcome: JobOutcome, said: &str) -> JobView {
         said: Some(said.to_owned()),
         template_hash: None,
         activity: JobActivity::AtWork,
+        moved: None,
         trouble: None,
         lacks_pod: false,
         refusal: None,
@@ -580,6 +583,68 @@ fn a_job_that_outlives_its_stored_backup_is_deleted() {
         let plan = plan_backup(&ObservedBackup { now, job: Some(job(outcome, "")), ..stored.clone() });
         assert_eq!(plan.unwanted_job.is_some(), goes, "{outcome:?} after {seconds} s");
     }
+}
+
+#[test]
+fn a_running_backup_tells_its_bytes_without_a_write_at_each_look() {
+    use TransferStage::{ReadBack, Snapshot};
+    let mut seen = observed();
+    let second = |time: &Time| time.0.as_second() - now().as_second();
+    // At which second the Job says what, and then the megabytes, the begin, the date and the estimate in the status.
+    for (at, said, told) in [
+        (0, None, None),
+        (1, Some((Snapshot, 0, 0)), Some((0, 1, 1, None))),
+        (5, Some((Snapshot, 10, 4)), Some((0, 1, 1, None))),
+        (11, Some((Snapshot, 30, 10)), Some((30, 1, 11, Some(41)))),
+        (30, None, Some((30, 1, 11, Some(41)))),
+        (40, Some((Snapshot, 30, 39)), Some((30, 1, 11, Some(41)))),
+        (41, Some((Snapshot, 20, 1)), Some((20, 40, 41, Some(46)))),
+        (42, Some((ReadBack, 120, 1)), Some((120, 41, 42, None))),
+    ] {
+        let moved = said.map(|(stage, megabytes, elapsed_seconds): (_, u64, _)| Moved {
+            stage,
+            done_bytes: megabytes * 1_000_000,
+            total_bytes: 120_000_000,
+            elapsed_seconds,
+        });
+        seen.now = now() + jiff::SignedDuration::from_secs(at);
+        seen.job = Some(JobView { moved, ..job(JobOutcome::Running, "") });
+        let plan = plan_backup(&seen);
+        let figures = plan.status.transfer.as_ref().map(|told| {
+            let end = told.estimated_end.as_ref().map(second);
+            (told.done_bytes / 1_000_000, second(&told.started_at), second(&told.updated_at), end)
+        });
+        assert_eq!((figures, plan.recheck.as_secs(), plan.events.len()), (told, 10, 0), "at {at}");
+        seen.backup.status = Some(plan.status);
+    }
+    seen.job = Some(job(JobOutcome::Succeeded, RESULT));
+    assert_eq!(plan_backup(&seen).status.transfer, None);
+}
+
+#[test]
+fn a_cluster_tells_the_bytes_of_its_restore() {
+    let mut world = World::new(spec(3));
+    for command in ["from-backup nightly", "backup nightly"] {
+        world.command(command);
+    }
+    for _ in 0..20 {
+        world.pass();
+        if world.restore_job.is_some() {
+            break;
+        }
+        world.tick();
+    }
+    let mut seen = world.observe();
+    let job = seen.restore_job.as_mut().unwrap();
+    job.activity = JobActivity::AtWork;
+    job.moved = Some(Moved {
+        stage: TransferStage::Download,
+        done_bytes: 5000,
+        total_bytes: 20_512,
+        elapsed_seconds: 1,
+    });
+    let told = operator_plan::plan_cluster(&seen).report.status.transfer;
+    assert_eq!(told.unwrap().summary, "Download: 5.0 kB of 20 kB");
 }
 
 #[test]

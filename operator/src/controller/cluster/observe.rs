@@ -17,6 +17,7 @@ use operator_plan::observed::{
     IdentityView, JobView, NodeState, Observed, PodView, StatefulSetView, VolumeView, load_balancer,
     owner_uid,
 };
+use operator_plan::transfer::PORT;
 
 use super::authentication;
 use super::children::{Children, From, labelled};
@@ -27,7 +28,7 @@ use crate::controller::caches::Caches;
 use crate::controller::context::{Context, name_of};
 use crate::controller::finalizer;
 use crate::controller::object::KubernetesError;
-use crate::controller::refused;
+use crate::controller::{refused, transfer};
 use crate::etcd::TlsMaterial;
 
 /// One look at a cluster: the facts, and the means to act on them.
@@ -130,7 +131,8 @@ pub async fn look(
 
 async fn restore_job(ctx: &Context, children: &Children, names: &ClusterNames) -> Option<JobView> {
     let job = children.restore_job.as_deref()?;
-    let view = JobView::from_objects(job, &children.restore_pods(names));
+    let pods = children.restore_pods(names);
+    let view = transfer::of_job(&ctx.http, JobView::from_objects(job, &pods), &pods, PORT).await;
     Some(refused::of_job(&ctx.reader, job, view).await)
 }
 

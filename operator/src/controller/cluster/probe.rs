@@ -300,17 +300,22 @@ pub fn http_client() -> reqwest::Result<reqwest::Client> {
         .build()
 }
 
-/// What a pod says of itself; `None` if that is no report. No more is read than a report takes.
-async fn report(http: &reqwest::Client, url: &str) -> Option<Said> {
+/// What a pod answers, if that comes in time and has no more than so many bytes.
+pub async fn small_answer(http: &reqwest::Client, url: &str, max_bytes: usize) -> Option<Vec<u8>> {
     let mut response = http.get(url).timeout(limits::PROBE_DEADLINE).send().await.ok()?;
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await.ok()? {
-        if body.len() + chunk.len() > REPORT_BYTES_MAX {
+        if body.len() + chunk.len() > max_bytes {
             return None;
         }
         body.extend_from_slice(&chunk);
     }
-    match MemberReport::from_json(&body) {
+    Some(body)
+}
+
+/// What a pod says of itself; `None` if that is no report. No more is read than a report takes.
+async fn report(http: &reqwest::Client, url: &str) -> Option<Said> {
+    match MemberReport::from_json(&small_answer(http, url, REPORT_BYTES_MAX).await?) {
         Ok(report) => Some(Ok(report)),
         Err(ReportError::Version(version)) => Some(Err(version)),
         Err(ReportError::Malformed(_)) => None,
