@@ -1,12 +1,17 @@
 //! Whether a Secret's certificate is valid for its purpose. The operator checks it before a pod mounts it.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use x509_parser::prelude::{FromDer, GeneralName, X509Certificate, X509Error};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use webpki::{
+    ALL_VERIFICATION_ALGS, EndEntityCert, ExtendedKeyUsageValidator, KeyPurposeIdIter,
+    anchor_from_trusted_cert,
+};
+use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
 use super::{CA_CRT, TLS_CRT, TLS_KEY};
 
@@ -74,6 +79,9 @@ pub enum SecretProblem {
     /// No authority in `ca.crt` signed it.
     #[error("the certificate in tls.crt is not signed by an authority in ca.crt")]
     Untrusted,
+    /// The members' TLS would not take it, for this reason of webpki.
+    #[error("members would refuse the certificate in tls.crt or its chain: {0}")]
+    Refused(String),
     /// Too late.
     #[error("the certificate in tls.crt expired at {0}")]
     Expired(Timestamp),
@@ -126,7 +134,10 @@ pub(super) fn check_among(
     if now < not_before {
         return Err(SecretProblem::NotYetValid(not_before));
     }
-    let anchor = anchor(&leaf, &known, intermediates)?.to_vec();
+    // Members take a self-signed certificate of their own file at its word, as etcd does. webpki would not.
+    let is_own_anchor = leaf.subject() == leaf.issuer() && known.contains(leaf_der);
+    let anchor =
+        if is_own_anchor { leaf_der.to_vec() } else { anchor(leaf_der, &known, intermediates, now)? };
     let names = names(&leaf);
     check_names(&names, purpose)?;
     check_usages(&leaf, purpose)?;
@@ -184,34 +195,41 @@ fn validity(leaf: &X509Certificate<'_>) -> Result<(Timestamp, Timestamp), Secret
     Ok((from, until))
 }
 
-/// The authority at the end of the chain from the leaf over the intermediates.
-fn anchor<'a>(
-    leaf: &X509Certificate<'_>,
-    trusted: &'a [CertificateDer<'_>],
-    intermediates: &'a [CertificateDer<'_>],
-) -> Result<&'a CertificateDer<'a>, SecretProblem> {
-    let mut candidates: Vec<(&CertificateDer<'_>, bool)> = trusted.iter().map(|c| (c, true)).collect();
-    candidates.extend(intermediates.iter().map(|c| (c, false)));
-    let mut subject = leaf.clone();
-    // As many hops as there are certificates: more would be a loop.
-    for _ in 0..=intermediates.len() {
-        let signer = candidates.iter().find_map(|(der, trusted)| {
-            let (_, issuer) = X509Certificate::from_der(der.as_ref()).ok()?;
-            let named = issuer.subject() == subject.issuer();
-            let signed = match subject.verify_signature(Some(issuer.public_key())) {
-                Ok(()) => true,
-                // An algorithm that x509-parser does not compute (a key on P-521) is left to the members to verify.
-                Err(error) => matches!(error, X509Error::SignatureUnsupportedAlgorithm),
-            };
-            (named && signed).then_some((issuer, *der, *trusted))
-        });
-        match signer {
-            Some((_, der, true)) => return Ok(der),
-            Some((issuer, _, false)) => subject = issuer,
-            None => return Err(SecretProblem::Untrusted),
-        }
+/// The authority at the end of the chain from the leaf over the intermediates, as the members' TLS finds it.
+fn anchor(
+    leaf: &CertificateDer<'_>,
+    trusted: &[CertificateDer<'_>],
+    intermediates: &[CertificateDer<'_>],
+    now: Timestamp,
+) -> Result<Vec<u8>, SecretProblem> {
+    let read = trusted.iter().filter_map(|der| Some((der, anchor_from_trusted_cert(der).ok()?)));
+    let (ders, anchors): (Vec<_>, Vec<_>) = read.unzip();
+    let now = UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(now.as_second()).unwrap_or(0)));
+    let leaf = EndEntityCert::try_from(leaf).map_err(refusal)?;
+    let path =
+        leaf.verify_for_usage(ALL_VERIFICATION_ALGS, &anchors, intermediates, now, AnyUsage, None, None);
+    let path = path.map_err(refusal)?;
+    let found = ders.iter().zip(&anchors).find(|(_, anchor)| *anchor == path.anchor());
+    found.map(|(der, _)| der.to_vec()).ok_or(SecretProblem::Untrusted)
+}
+
+fn refusal(error: webpki::Error) -> SecretProblem {
+    match error {
+        // The last two are about an authority that has the issuer's name and another key.
+        webpki::Error::UnknownIssuer
+        | webpki::Error::InvalidSignatureForPublicKey
+        | webpki::Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => SecretProblem::Untrusted,
+        other => SecretProblem::Refused(other.to_string()),
     }
-    Err(SecretProblem::Untrusted)
+}
+
+/// Leaves usages to [`check_usages`]: a certificate that lacks one is still told from one without an authority.
+struct AnyUsage;
+
+impl ExtendedKeyUsageValidator for AnyUsage {
+    fn validate(&self, _: KeyPurposeIdIter<'_, '_>) -> Result<(), webpki::Error> {
+        Ok(())
+    }
 }
 
 fn names(leaf: &X509Certificate<'_>) -> Vec<String> {
@@ -263,7 +281,9 @@ fn check_usages(leaf: &X509Certificate<'_>, purpose: &Purpose) -> Result<(), Sec
             Usage::Server => (extension.value.server_auth, "serverAuth"),
             Usage::Client => (extension.value.client_auth, "clientAuth"),
         };
-        if !allowed && !extension.value.any {
+        // Members honour anyExtendedKeyUsage only in a certificate that is its own authority.
+        let is_free = extension.value.any && leaf.subject() == leaf.issuer();
+        if !allowed && !is_free {
             return Err(SecretProblem::MissingUsage(name));
         }
     }
@@ -272,7 +292,57 @@ fn check_usages(leaf: &X509Certificate<'_>, purpose: &Purpose) -> Result<(), Sec
 
 #[cfg(test)]
 mod tests {
+    use k8s_openapi::ByteString;
+    use rcgen::{
+        BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair,
+    };
+
     use super::*;
+
+    fn params(name: &str, is_ca: IsCa) -> CertificateParams {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = is_ca;
+        params
+    }
+
+    /// What is said of a client's certificate that a trusted root has signed by way of one other.
+    #[expect(clippy::disallowed_methods, reason = "a test makes the keys that the shell would make")]
+    fn checked(between: CertificateParams, leaf: &CertificateParams) -> Result<(), SecretProblem> {
+        let key = || KeyPair::generate().unwrap();
+        let root = params("root", IsCa::Ca(BasicConstraints::Unconstrained));
+        let root = CertifiedIssuer::self_signed(root, key()).unwrap();
+        let between = CertifiedIssuer::signed_by(between, key(), &root).unwrap();
+        let key = key();
+        let shown = leaf.signed_by(&key, &between).unwrap().pem() + &between.pem();
+        let data = [(CA_CRT, root.pem()), (TLS_CRT, shown), (TLS_KEY, key.serialize_pem())];
+        let data = data.map(|(name, text)| (name.to_owned(), ByteString(text.into_bytes())));
+        let secret = Secret { data: Some(data.into()), ..Secret::default() };
+        let purpose = Purpose { usages: vec![Usage::Client], ..Purpose::default() };
+        let chain = check(&secret, &purpose, "2026-11-23T06:00:00Z".parse().unwrap())?;
+        assert_eq!(chain.anchor, root.der().to_vec());
+        Ok(())
+    }
+
+    #[test]
+    fn a_chain_that_members_would_refuse_is_not_good() {
+        let authority = |name| params(name, IsCa::Ca(BasicConstraints::Unconstrained));
+        let leaf = params("leaf", IsCa::ExplicitNoCa);
+        assert_eq!(checked(authority("between"), &leaf), Ok(()));
+        let mut ended = authority("between");
+        ended.not_after = rcgen::date_time_ymd(2026, 1, 1);
+        for (between, leaf, why) in [
+            (authority("between"), &authority("leaf"), "CaUsedAsEndEntity"),
+            (params("between", IsCa::ExplicitNoCa), &leaf, "EndEntityUsedAsCa"),
+            (ended, &leaf, "CertExpired"),
+        ] {
+            let problem = checked(between, leaf).unwrap_err().to_string();
+            assert!(problem.contains(why), "{problem}");
+        }
+        let mut any = leaf;
+        any.extended_key_usages = vec![ExtendedKeyUsagePurpose::Any];
+        assert_eq!(checked(authority("between"), &any), Err(SecretProblem::MissingUsage("clientAuth")));
+    }
 
     #[test]
     fn a_wildcard_covers_one_label() {
