@@ -69,6 +69,8 @@ pub enum ClusterCommand {
     Status(StatusArgs),
     /// Show members with their figures: revision, lag, data and disk.
     Members(Targets),
+    /// Show the alarms NOSPACE and CORRUPT, each with the member that it is for.
+    Alarms(ExplainArgs),
     /// Say why nothing happens: what is waited for and what is not as it should be, each with what to do.
     Explain(ExplainArgs),
     /// Show the steps that are left of the work on a cluster, each with the margin of the quorum.
@@ -154,7 +156,7 @@ pub struct StatusArgs {
     pub timeout_seconds: u64,
 }
 
-/// Flags of `explain` and `plan`.
+/// Flags of `alarms`, `explain` and `plan`.
 #[derive(Clone, Debug, Args)]
 pub struct ExplainArgs {
     /// Which cluster.

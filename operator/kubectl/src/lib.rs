@@ -73,6 +73,7 @@ pub async fn dispatch(kubernetes: &Kubernetes, command: ClusterCommand) -> Resul
     match command {
         ClusterCommand::Status(args) => look::status(kubernetes, &args).await,
         ClusterCommand::Members(args) => look::members(kubernetes, &args).await,
+        ClusterCommand::Alarms(args) => look::alarms(kubernetes, &args).await,
         ClusterCommand::Explain(args) => look::explain(kubernetes, &args).await,
         ClusterCommand::Plan(args) => look::plan(kubernetes, &args).await,
         ClusterCommand::Backup(args) => change::backup(kubernetes, &args).await,

@@ -1,4 +1,4 @@
-//! The commands that only look: `status`, `members`, `explain` and `plan`.
+//! The commands that only look: `status`, `members`, `alarms`, `explain` and `plan`.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::kubernetes::Kubernetes;
 use crate::limits;
 use crate::terminal::{say, say_anew};
 use crate::view::status::Health;
-use crate::view::{Seen, show_clusters, show_explanation, show_members, show_plan, show_status};
+use crate::view::{Seen, show_alarms, show_clusters, show_explanation, show_members, show_plan, show_status};
 
 /// Shows clusters, or one of them with its members.
 pub async fn status(kubernetes: &Kubernetes, args: &StatusArgs) -> Result<ExitCode, Failure> {
@@ -57,6 +57,16 @@ pub async fn members(kubernetes: &Kubernetes, targets: &Targets) -> Result<ExitC
     });
     let seen: Vec<Seen> = clusters.buffered(limits::CLUSTERS_AT_ONCE).try_collect().await?;
     say(&show_members(&seen, targets)?);
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Shows the alarms that stand.
+pub async fn alarms(kubernetes: &Kubernetes, args: &ExplainArgs) -> Result<ExitCode, Failure> {
+    let seen = kubernetes.see(kubernetes.cluster(&args.target.cluster).await?).await?;
+    say(&show_alarms(&seen, args.output)?);
+    if seen.figures.values().all(Result::is_err) {
+        return Err(Failure::Impossible(format!("no member of {} answers", args.target.cluster)));
+    }
     Ok(ExitCode::SUCCESS)
 }
 

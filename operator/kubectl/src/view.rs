@@ -11,7 +11,7 @@ use plan::Plan;
 use status::Status;
 
 pub use operator_view::{
-    Namespaces, Seen, Width, budget, evidence, explain, figures, members, plan, status, table, task,
+    Namespaces, Seen, Width, alarms, budget, evidence, explain, figures, members, plan, status, table, task,
 };
 
 /// The screen of one cluster.
@@ -40,6 +40,15 @@ pub fn show_clusters(seen: &[Seen], targets: &Targets) -> Result<String, Failure
 pub fn show_members(seen: &[Seen], targets: &Targets) -> Result<String, Failure> {
     let members: Vec<Member> = seen.iter().flat_map(members::members).collect();
     render(&members, targets.output, |width| members::table(&members, namespaces(targets), width))
+}
+
+/// The alarms that stand.
+///
+/// # Errors
+/// See [`show_status`].
+pub fn show_alarms(seen: &Seen, output: Option<Format>) -> Result<String, Failure> {
+    let alarms = alarms::Alarms::of(seen);
+    render(&alarms, output, |_| alarms.text())
 }
 
 /// Why nothing happens.

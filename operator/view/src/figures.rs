@@ -18,6 +18,32 @@ pub struct Figures {
     pub volume_size_bytes: Option<u64>,
     /// Bytes that can still be written to its volume.
     pub volume_available_bytes: Option<u64>,
+    /// The alarms that it knows of, also those for other members.
+    #[serde(skip)]
+    pub alarms: Vec<Alarm>,
+}
+
+/// An alarm of etcd.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Alarm {
+    /// NOSPACE or CORRUPT.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// ID of the member that it is for, in hexadecimal. 0 stands for all members.
+    pub member_id: String,
+}
+
+impl Alarm {
+    /// Reads a line of metrics, if it tells of an alarm that stands.
+    fn of_line(line: &str) -> Option<Self> {
+        let labels = line.strip_prefix("etcd_debugging_server_alarms{")?.strip_suffix("} 1")?;
+        let label = |name: &str| {
+            let value = labels.split(',').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))?;
+            Some(value.trim_matches('"').to_owned())
+        };
+        Some(Self { kind: label("alarm_type")?, member_id: label("server_id")? })
+    }
 }
 
 impl Figures {
@@ -34,6 +60,7 @@ impl Figures {
             data_bytes: value("etcd_mvcc_db_total_size_in_bytes"),
             volume_size_bytes: value("kvnode_volume_size_bytes"),
             volume_available_bytes: value("kvnode_volume_available_bytes"),
+            alarms: text.lines().filter_map(Alarm::of_line).collect(),
         }
     }
 }

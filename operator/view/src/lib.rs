@@ -15,6 +15,7 @@ use kube::ResourceExt;
 use budget::Budget;
 use figures::Figures;
 
+pub mod alarms;
 pub mod budget;
 pub mod evidence;
 pub mod explain;

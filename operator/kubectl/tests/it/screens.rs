@@ -9,7 +9,7 @@ use kubectl_kvnode::cli::{Cli, ClusterCommand, Command};
 use kubectl_kvnode::view::budget::Budget;
 use kubectl_kvnode::view::figures::Figures;
 use kubectl_kvnode::view::{
-    Seen, evidence, show_clusters, show_explanation, show_members, show_plan, show_status,
+    Seen, evidence, show_alarms, show_clusters, show_explanation, show_members, show_plan, show_status,
 };
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -66,6 +66,7 @@ fn answer(seen: &Seen, command: &str) -> String {
         }
         ClusterCommand::Status(args) => show_clusters(all, &args.targets),
         ClusterCommand::Members(targets) => show_members(all, &targets),
+        ClusterCommand::Alarms(args) => show_alarms(seen, args.output),
         ClusterCommand::Explain(args) => show_explanation(seen, args.output),
         ClusterCommand::Plan(args) => show_plan(&seen.cluster, args.output),
         // What it shows before it asks.
@@ -117,4 +118,9 @@ fn a_cluster_that_no_operator_has_seen() {
 #[test]
 fn clusters_that_change_and_one_that_is_to_be_recovered() {
     ["restored", "shrinking", "rolling", "lost"].into_iter().for_each(check);
+}
+
+#[test]
+fn a_cluster_that_refuses_writes() {
+    check("alarmed");
 }
