@@ -22,6 +22,7 @@ mod policy;
 mod promql;
 mod references;
 mod release;
+mod snapshots;
 mod steps;
 mod tools;
 mod values;

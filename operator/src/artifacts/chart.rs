@@ -44,7 +44,7 @@ pub(super) fn objects(values: &[&str]) -> Option<Vec<Value>> {
     template(values.iter().map(|value| format!("--set={value}")))
 }
 
-fn template(arguments: impl Iterator<Item = String>) -> Option<Vec<Value>> {
+pub(super) fn template(arguments: impl Iterator<Item = String>) -> Option<Vec<Value>> {
     let mut helm = Command::new(tool("helm")?);
     helm.args(["template", "kvnode", "--namespace=operators", "--set=crds.enabled=false", "--skip-tests"])
         .arg("--api-versions=admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy")
