@@ -38,23 +38,16 @@ take_installed_tools() {
   take_if_fitting "${helm%%.*}.[0-9]+" helm version --short
 }
 
-# The product is compiled while the tools and the cluster are made. images.sh later runs the same command, which waits for this
-# one and tells of any error.
-begin_release() {
-  say "building the release: goes on beside the next steps"
-  # A process group of its own, so that the compilers end with it.
-  set -m
-  build_release >"$(log_of "building the release beside")" 2>&1 </dev/null &
-  set +m
-  trap 'for pid in $(jobs -pr); do kill -- "-$pid" 2>/dev/null || true; done' EXIT
-}
-
 main() {
   "$KIND_DIR/prepare.sh" base
   take_installed_tools
-  if [[ $DEMO_CONTEXT == kind-* && -z ${BINARIES:-} ]]; then begin_release; fi
+  trap end_beside EXIT
+  # The product is compiled while the tools and the cluster are made. In the second point images.sh runs the same command, which
+  # waits for this one and tells of any error.
+  if [[ $DEMO_CONTEXT == kind-* && -z ${BINARIES:-} ]]; then beside 10 "compiling the product" "${BUILD_RELEASE[@]}"; fi
   step "1. a Kubernetes cluster" point_cluster
   step "2. the operator, by Helm" point_operator
+  end_beside
   step "3. an S3 server as the object store" point_store
   step "4. an EtcdCluster of three members" point_members
   step "5. stock etcdctl over mutual TLS" point_etcdctl

@@ -101,6 +101,27 @@ quiet() {
   step_ended "$what" "$began"
 }
 
+# The steps that go on beside the others, with the process that leads each.
+declare -A BESIDE=()
+
+# beside NICENESS WHAT COMMAND...: begins a step that gives way to the others. It gets a session of its own, because Linux may
+# share the cores equally among sessions, whatever the niceness of their processes.
+beside() {
+  say "$2: goes on beside the next steps"
+  # shellcheck disable=SC2016 # for the inner shell
+  setsid bash -c '{ echo "$1" >/proc/self/autogroup; } 2>/dev/null; exec nice -n "$@"' - "$1" "${@:3}" \
+    >"$(log_of "$2")" 2>&1 </dev/null &
+  BESIDE[$2]=$!
+}
+
+# end_beside: ends the steps that still go on beside the others, with all that they have begun.
+end_beside() {
+  local pid
+  for pid in "${BESIDE[@]}"; do kill -- "-$pid" 2>/dev/null || true; done
+  wait
+  BESIDE=()
+}
+
 # promises_table FILE: what the end-to-end tests write a line of each, in columns.
 promises_table() {
   [ -s "$1" ] || return 0
@@ -139,8 +160,9 @@ compile_go_tests() {
   mv -T "$into.part" "$into"
 }
 
-# build_release: the programs that go into the product's images.
-build_release() { (cd "$REPO_DIR" && nice -n 10 cargo build --release --locked -p kvnode -p operator -p witness); }
+# The command that builds the programs for the product's images. It is no function, since beside can only begin a program.
+BUILD_RELEASE=(env -C "$REPO_DIR" cargo build --release --locked -p kvnode -p operator -p witness)
+build_release() { nice -n 10 "${BUILD_RELEASE[@]}"; }
 
 # server_to_test: settles SERVER, the program that a suite of tests runs against. One that is given, etcd for instance, is
 # taken as it is; without one it is kvnode, built for it.

@@ -16,19 +16,7 @@ FRESH_SEEDS=200
 LONG_PROMISES=(disks::each operator_killed:: certificates::clients certificates::expired tls::certificates drains::a_cluster nodes::
   documents::the_data api_server::)
 
-# The steps that go on beside the others, with the process that leads each.
-declare -A BESIDE=()
 cluster_begun=''
-
-# beside NICENESS WHAT COMMAND...: begins a step that gives way to the others. It gets a session of its own, because Linux may
-# share the cores equally among sessions, whatever the niceness of their processes.
-beside() {
-  say "$2: goes on beside the next steps"
-  # shellcheck disable=SC2016 # for the inner shell
-  setsid bash -c '{ echo "$1" >/proc/self/autogroup; } 2>/dev/null; exec nice -n "$@"' - "$1" "${@:3}" \
-    >"$(log_of "$2")" 2>&1 </dev/null &
-  BESIDE[$2]=$!
-}
 
 # join WHAT: waits for a step that was begun beside the others.
 join() {
@@ -46,9 +34,8 @@ next() {
 
 # The last act, whatever came before: end what goes on, keep what is needed to understand a failure, and remove the cluster.
 finish() {
-  local rc=$? pid
-  for pid in "${BESIDE[@]}"; do kill -- "-$pid" 2>/dev/null || true; done
-  wait
+  local rc=$?
+  end_beside
   [ -n "$cluster_begun" ] || return 0
   promises_table "$CACHE/promises.table"
   if [ "$rc" -ne 0 ]; then
