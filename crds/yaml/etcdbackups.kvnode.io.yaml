@@ -29,6 +29,10 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .status.transfer.summary
+      name: Transfer
+      priority: 1
+      type: string
     - jsonPath: .status.hash
       name: Hash
       priority: 1
@@ -755,7 +759,7 @@ spec:
                 type: integer
               phase:
                 description: |-
-                  Pending, Running, Succeeded or Failed.
+                  Pending, Running, Succeeded or Failed: the conditions in one word, for tables and selectors. The operator never reads it.
                   Pending: Not begun; the message says what it waits for.
                   Running: The Job runs.
                   Succeeded: Stored and read back.
@@ -816,6 +820,55 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              transfer:
+                description: How many bytes the Job has moved. Absent while it does not run.
+                nullable: true
+                properties:
+                  doneBytes:
+                    description: Bytes that were moved.
+                    format: int64
+                    type: integer
+                  estimatedEnd:
+                    description: When the stage ends at the pace so far. Absent until there is a pace.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  stage:
+                    description: |-
+                      Which way the bytes go. Each stage counts from zero.
+                      Snapshot: From a member into the store.
+                      ReadBack: From the store, to verify what was just stored.
+                      Download: From the store, to restore it or to verify what an earlier attempt stored.
+                    enum:
+                    - Snapshot
+                    - ReadBack
+                    - Download
+                    type: string
+                  startedAt:
+                    description: When the stage began.
+                    format: date-time
+                    type: string
+                  summary:
+                    description: Stage and bytes, for the table.
+                    type: string
+                  totalBytes:
+                    description: Bytes in all.
+                    format: int64
+                    type: integer
+                  updatedAt:
+                    description: >-
+                      When these figures were read. They stay while the Job moves nothing or does not
+                      answer.
+                    format: date-time
+                    type: string
+                required:
+                - doneBytes
+                - stage
+                - startedAt
+                - summary
+                - totalBytes
+                - updatedAt
+                type: object
               version:
                 description: etcd version the snapshot is of.
                 nullable: true

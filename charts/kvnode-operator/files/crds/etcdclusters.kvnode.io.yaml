@@ -47,6 +47,10 @@ spec:
       name: Certs
       priority: 1
       type: string
+    - jsonPath: .status.transfer.summary
+      name: Transfer
+      priority: 1
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Message
       priority: 1
@@ -2945,6 +2949,55 @@ spec:
                 description: "One or a few words for the table: Healthy, or what is going on."
                 nullable: true
                 type: string
+              transfer:
+                description: How many bytes the Job of a restore has moved. Absent while it does not run.
+                nullable: true
+                properties:
+                  doneBytes:
+                    description: Bytes that were moved.
+                    format: int64
+                    type: integer
+                  estimatedEnd:
+                    description: When the stage ends at the pace so far. Absent until there is a pace.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  stage:
+                    description: |-
+                      Which way the bytes go. Each stage counts from zero.
+                      Snapshot: From a member into the store.
+                      ReadBack: From the store, to verify what was just stored.
+                      Download: From the store, to restore it or to verify what an earlier attempt stored.
+                    enum:
+                    - Snapshot
+                    - ReadBack
+                    - Download
+                    type: string
+                  startedAt:
+                    description: When the stage began.
+                    format: date-time
+                    type: string
+                  summary:
+                    description: Stage and bytes, for the table.
+                    type: string
+                  totalBytes:
+                    description: Bytes in all.
+                    format: int64
+                    type: integer
+                  updatedAt:
+                    description: >-
+                      When these figures were read. They stay while the Job moves nothing or does not
+                      answer.
+                    format: date-time
+                    type: string
+                required:
+                - doneBytes
+                - stage
+                - startedAt
+                - summary
+                - totalBytes
+                - updatedAt
+                type: object
               version:
                 description: etcd version the members stand for; the lowest while they differ.
                 maxLength: 64
