@@ -176,6 +176,8 @@ impl World {
         let ordinal = self.members.iter().find(|m| m.id == added).and_then(|m| self.ordinal_of(m));
         let needed = ordinal.map_or(0, |ordinal| ordinal + 1);
         let voters = self.voters().into_iter().filter_map(|m| self.pods.get(&self.ordinal_of(m)?));
+        // A pod that is on its way out starts no process again, and the next one is made from the StatefulSet.
+        let voters = voters.filter(|pod| pod.gone_in.is_none());
         let told = voters.map(|pod| pod.members).chain([self.set.as_ref().and_then(|set| set.members)]);
         assert!(
             told.into_iter().all(|members| members >= Some(needed)),
