@@ -337,9 +337,7 @@ impl fmt::Display for Waiting {
             }
             Self::NoQuorum { missing, blank, beyond_reach, error, refusal, cause, scale_back } => {
                 fmt_no_quorum(f, missing, blank, error)?;
-                if let Some(cause) = cause {
-                    write!(f, "; {cause}")?;
-                }
+                cause.iter().try_for_each(|cause| write!(f, "; {cause}"))?;
                 if let Some(needed) = beyond_reach {
                     write!(f, "; it takes {needed} members with data: {BRING_BACK}")?;
                 }
