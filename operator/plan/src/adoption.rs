@@ -193,7 +193,6 @@ pub(crate) fn no_quorum(facts: &Facts<'_>, error: &str) -> Waiting {
         blank: Vec::new(),
         beyond_reach: None,
         error: error.to_owned(),
-        refusal: None,
         cause: None,
         scale_back: None,
     }

@@ -272,10 +272,10 @@ fn no_quorum(facts: &Facts<'_>, error: &str) -> Waiting {
     let serving: Vec<_> = facts.all_serving().collect();
     let voters = serving.iter().filter_map(|(_, member)| member.voters.as_ref()).map(Vec::len).max();
     let beyond_reach = voters.map(quorum).filter(|needed| serving.len() + missing.len() < *needed);
-    let lack = missing.iter().any(|o| facts.pod(*o).is_none());
-    let refusal = facts.refusal().filter(|_| lack).map(str::to_owned);
-    let is_troubled =
-        |o: &&Ordinal| facts.pod(**o).is_some_and(|pod| pod.trouble.is_some() && !pod.terminating);
+    let is_troubled = |ordinal: &&Ordinal| match facts.pod(**ordinal) {
+        Some(pod) => pod.trouble.is_some() && !pod.terminating,
+        None => facts.refusal().is_some(),
+    };
     let troubled = missing.iter().find(is_troubled);
     let cause = troubled.map(|ordinal| Box::new(facts.wait_for_pod(*ordinal)));
     let names = |ordinals: Vec<Ordinal>| ordinals.iter().map(|o| facts.names().pod(o.0)).collect();
@@ -284,7 +284,6 @@ fn no_quorum(facts: &Facts<'_>, error: &str) -> Waiting {
         blank: names(blank),
         beyond_reach,
         error: error.to_owned(),
-        refusal,
         cause,
         scale_back: scale_back.map(Box::new),
     }

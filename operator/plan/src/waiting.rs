@@ -80,8 +80,6 @@ pub enum Waiting {
         /// Members that quorum takes, where fewer than that may still have data: then waiting does not help.
         beyond_reach: Option<usize>,
         error: String,
-        /// Why the API server refuses their pods, if it does.
-        refusal: Option<String>,
         /// What keeps the first of the missing members from running, if Kubernetes knows.
         cause: Option<Box<Waiting>>,
         /// How to get back the pods that the StatefulSet was told not to run.
@@ -335,14 +333,11 @@ impl fmt::Display for Waiting {
             Self::Quorum { change, missing } => {
                 write!(f, "not safe to {change} while {} cannot be counted on", list(missing))
             }
-            Self::NoQuorum { missing, blank, beyond_reach, error, refusal, cause, scale_back } => {
+            Self::NoQuorum { missing, blank, beyond_reach, error, cause, scale_back } => {
                 fmt_no_quorum(f, missing, blank, error)?;
                 cause.iter().try_for_each(|cause| write!(f, "; {cause}"))?;
                 if let Some(needed) = beyond_reach {
                     write!(f, "; it takes {needed} members with data: {BRING_BACK}")?;
-                }
-                if let Some(refusal) = refusal {
-                    write!(f, "; their pods cannot be created: {refusal}")?;
                 }
                 scale_back.as_ref().map_or(Ok(()), |back| write!(f, "; {back}"))
             }
