@@ -147,7 +147,7 @@ async fn ask(
         Request::Count => drop(kv.range(RangeRequest { count_only: true, ..list() }).await?),
         Request::ListStream => drain(kv.range_stream(list()).await?.into_inner(), seat).await?,
         Request::Snapshot => {
-            drain(maintenance.snapshot(SnapshotRequest {}).await?.into_inner(), seat).await?
+            drain(maintenance.snapshot(SnapshotRequest {}).await?.into_inner(), seat).await?;
         }
         Request::Compact => {
             sleep(RARELY).await;
