@@ -210,7 +210,7 @@ impl World {
             }
             Action::MoveLeader { to, .. } => self.leader = Some(to.id),
             Action::DeletePod { pod } | Action::Fence { pod } | Action::Unfence { pod } => {
-                self.delete_pod(pod)
+                self.delete_pod(pod);
             }
             Action::OpenGates { pod, left } => self.pod_of(pod).gates.clone_from(left),
             Action::DisarmCorrupt { member } => self.corrupt.retain(|id| id != member),
