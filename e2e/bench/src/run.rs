@@ -274,6 +274,8 @@ struct Meter<'a> {
 
 impl<'a> Meter<'a> {
     fn start(clusters: &'a [Cluster]) -> Result<Self> {
+        // What was written before would otherwise reach the disk at some time, and count for this load.
+        rustix::fs::sync();
         let generator = Usage::of([std::process::id()])?;
         let disk_written_bytes = disk_written_bytes(clusters[0].dir())?;
         let servers = Usage::of(clusters.iter().flat_map(Cluster::processes))?;

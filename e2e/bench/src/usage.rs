@@ -94,7 +94,7 @@ fn sectors_written(stat: &str) -> Option<f64> {
     stat.split_whitespace().nth(6)?.parse().ok()
 }
 
-/// The machine in a line: a reader compares it with his own.
+/// The machine in a line: readers compare it with their own.
 pub fn machine(scratch: &Path) -> Result<String> {
     let processor = fs::read_to_string("/proc/cpuinfo")?;
     let model = text_field(&processor, "model name").unwrap_or(std::env::consts::ARCH);
