@@ -14,7 +14,7 @@ SEARCHES=(toy::ends search:: clusters_keep_their_promises_in_every_storm)
 # Simulated clusters beside the thousand that are always the same.
 FRESH_SEEDS=200
 LONG_PROMISES=(disks::each operator_killed:: certificates::clients certificates::expired tls::certificates drains::a_cluster nodes::
-  documents::the_data api_server::)
+  documents::the_data api_server:: fencing::the_pod space::a_member)
 
 cluster_begun=''
 
