@@ -197,7 +197,8 @@ impl Etcd {
             .unwrap();
         let etcd = Self { process, port, _dir: dir };
         let deadline = Instant::now() + Duration::from_secs(60);
-        while get(port, "/readyz").0 != 200 {
+        // It writes the version of its files a moment after it is ready.
+        while get(port, "/readyz").0 != 200 || !get(port, "/version").1.contains("\"storage\":\"3.7.") {
             assert!(Instant::now() < deadline, "etcd does not become ready");
         }
         Some(etcd)
