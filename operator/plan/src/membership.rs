@@ -219,8 +219,13 @@ fn is_of_no_member(facts: &Facts<'_>, view: &ClusterView<'_>, ordinal: Ordinal) 
 
 /// A voter that has lost its data may never speak again under its ID: it is removed, and its ordinal joins anew.
 fn lost_member(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
-    let mut voters = view.voters().filter(|(ordinal, _)| !fencing::protects(facts, view, *ordinal));
-    let lost = voters.find_map(|(ordinal, member)| Some((ordinal, member, loss(facts, ordinal, member)?)));
+    let mut lost =
+        view.voters().filter_map(|(ordinal, member)| Some((ordinal, member, loss(facts, ordinal, member)?)));
+    let lost = lost.find(|(ordinal, _, why)| match why {
+        // Its alarm keeps all members from serving, so its fence would be refused for ever.
+        RemovalReason::Corrupt => !fencing::holds(facts, *ordinal),
+        _ => !fencing::protects(facts, view, *ordinal),
+    });
     let Some((ordinal, member, why)) = lost else { return Step::Rest };
     remove(facts, view, (Some(ordinal), member), why, Keep::Any)
 }

@@ -66,8 +66,11 @@ fn of_members(observed: &Observed) -> Option<Version> {
         .or_else(told)
 }
 
-/// Whether a version can read the data of all members that answer.
+/// Whether a version can read the data of all members that answer. A fenced member has not written its data anew.
 pub(crate) fn is_readable_for(observed: &Observed, version: Version) -> bool {
+    if !observed.cluster.spec.fenced_members.is_empty() {
+        return false;
+    }
     let mut members = serving_members(&observed.answers).peekable();
     members.peek().is_some() && members.all(|(_, member)| member.storage == Some(version))
 }

@@ -12,7 +12,6 @@ use kvnode_contract::LogEnd;
 
 use super::{ObservedOperation, OperationAction, Verdict, cluster_steps, is_at_rest, verdict};
 use crate::facts::Facts;
-use crate::fencing;
 use crate::hibernation::{self, Hibernation};
 use crate::identity::{Recovery, RecoveryOutcome};
 use crate::ids::Ordinal;
@@ -91,7 +90,7 @@ fn not_now(facts: &Facts<'_>) -> Option<Verdict> {
     if facts.cluster.mode != Mode::Active || hibernation::state(facts) != Hibernation::Awake {
         return pending("waits until the cluster is neither paused nor asleep");
     }
-    if fencing::first_held(facts).is_some() {
+    if !facts.cluster.spec.fenced_members.is_empty() {
         return pending(
             "waits until no member is fenced: a recovery would give it up, and quorum may come back with it; take it out of \
              spec.fencedMembers of the cluster",

@@ -44,11 +44,14 @@ fn a_fenced_member_is_replaced_only_once_its_name_is_taken_out() {
 }
 
 #[test]
-fn no_recovery_gives_up_a_fenced_member() {
-    let mut world = at_rest();
-    after(&mut world, &["fence 1"]);
-    after(&mut world, &["strand 2"]);
-    let status = next(&operation("RecoverQuorum", &world), &world).status;
-    assert_eq!(status.evidence, None, "there is nothing to confirm");
-    assert!(status.waiting.is_some_and(|waiting| waiting.message.contains("spec.fencedMembers")));
+fn no_recovery_gives_up_a_member_that_is_named() {
+    // In the second case the fence is refused.
+    for (first, then) in [(&["fence 1"][..], "strand 2"), (&["strand 1", "strand 2"][..], "fence 1")] {
+        let mut world = at_rest();
+        after(&mut world, first);
+        after(&mut world, &[then]);
+        let status = next(&operation("RecoverQuorum", &world), &world).status;
+        assert_eq!(status.evidence, None, "there is nothing to confirm");
+        assert!(status.waiting.is_some_and(|waiting| waiting.message.contains("spec.fencedMembers")));
+    }
 }

@@ -12,7 +12,7 @@ use crds::conditions::ConditionType;
 use crds::progress::OperationType;
 use jiff::Timestamp;
 use kube::ResourceExt;
-use operator_plan::Plan;
+use operator_plan::{Action, Plan};
 
 use super::context::{Context, name_of};
 use super::pass::{Controller, Done, PassError};
@@ -106,7 +106,10 @@ impl Controller for Clusters {
             let made = objects::make(ctx, seen, &uid, wanted).await.map_err(PassError::from);
             ctx.note_made(cluster, seen.observed.now, &made);
             // A policy that refuses a backup, for example, must not keep members from being mended.
-            if plan.action.is_none() || !matches!(made, Err(PassError::Objects(ObjectsError::Besides(_)))) {
+            let is_besides = matches!(made, Err(PassError::Objects(ObjectsError::Besides(_))));
+            // Without a fence this pod would start, whatever became of other objects.
+            let opens_gates = matches!(plan.action, Some(Action::OpenGates { .. }));
+            if plan.action.is_none() || !(is_besides || opens_gates) {
                 made?;
             }
         }

@@ -19,8 +19,11 @@ async fn a_pod_loses_the_gates_of_other_members_and_no_others() {
             .put(pod, json!({"metadata": metadata, "spec": {"containers": [], "schedulingGates": gates}}));
         world.seen(&world.ctx.caches.pods, pod).await;
     }
+    // Another object that is refused keeps no pod from starting.
+    world.api.edit(CLUSTER, |cluster| cluster["spec"]["clientService"] = json!({"type": "LoadBalancer"}));
+    world.api.forbid(&["services"]);
     for _ in 0..3 {
-        world.pass().await.unwrap();
+        let _refused = world.pass().await;
         for pod in &pods {
             world.seen(&world.ctx.caches.pods, pod).await;
         }

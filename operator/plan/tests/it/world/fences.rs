@@ -1,5 +1,7 @@
 //! Fences: how a user asks for them, and what the operator never does to a member that is named.
 
+use operator_plan::action::RemovalReason;
+
 use super::*;
 
 impl World {
@@ -41,7 +43,7 @@ impl World {
                 let own = format!("{}{ordinal}", crds::names::FENCE_GATE_PREFIX);
                 assert!(!self.pods[&ordinal].gates.contains(&own), "a fence holds");
             }
-            Action::RemoveMember { member, .. } => {
+            Action::RemoveMember { member, why } if *why != RemovalReason::Corrupt => {
                 assert!(!ordinal(&member.name).is_some_and(is_kept), "a fenced member stays a member");
             }
             Action::QuarantineVolume { ordinal, .. } => {
