@@ -176,20 +176,22 @@ mod tests {
         let passwords = Arc::new(Passwords::new(4));
         // Nothing is compared before all have come.
         let busy = passwords.turns.acquire_many(2).await.unwrap();
-        let try_from = |remote: String| {
-            let passwords = Arc::clone(&passwords);
-            tokio::spawn(async move { passwords.hash(&remote, "guess".to_owned()).await.map(drop) })
+        // All but the first guesses keep their turns until the other client has its answer.
+        let gate = Arc::new(tokio::sync::RwLock::new(()));
+        let closed = gate.write().await;
+        let guess = |n: usize| {
+            let (passwords, gate) = (Arc::clone(&passwords), Arc::clone(&gate));
+            let compare = move || drop((n >= limits::PASSWORDS_AT_ONCE).then(|| gate.blocking_read()));
+            tokio::spawn(async move { passwords.work(&format!("10.0.0.9:{n}"), compare).await })
         };
-        let many: Vec<_> =
-            (0..limits::PASSWORDS_OF_A_NETWORK + 1).map(|n| try_from(format!("10.0.0.9:{n}"))).collect();
+        let many: Vec<_> = (0..=limits::PASSWORDS_OF_A_NETWORK).map(guess).collect();
         tokio::task::yield_now().await;
-        let other = try_from("10.0.0.1:1".to_owned());
-        tokio::task::yield_now().await;
+        let mut other = Box::pin(passwords.work(HERE, || ()));
+        assert!((&mut other).now_or_never().is_none());
         drop(busy);
-        assert_eq!(other.await.unwrap(), Ok(()));
-        let done = many.iter().filter(|guess| guess.is_finished()).count();
-        // One was refused, and few had their turn before.
-        assert!(done <= 1 + 2 * limits::PASSWORDS_AT_ONCE, "{done}");
+        let answer = tokio::time::timeout(std::time::Duration::from_mins(1), other).await;
+        drop(closed);
+        assert_eq!(answer, Ok(Ok(())), "the other client waited for all guesses");
         let mut refused = 0;
         for guess in many {
             refused += usize::from(guess.await.unwrap() == Err(PasswordError::TooMany));
