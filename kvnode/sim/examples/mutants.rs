@@ -20,6 +20,9 @@ const LIMIT_CPU_SECONDS: u32 = 400;
 /// The signal that ends the run then, `SIGXCPU`.
 const TOOK_TOO_LONG: i32 = 24;
 
+/// What is kept of the words with which a seed fails.
+const VERDICT_CHARACTERS: usize = 160;
+
 const PAGE: &str = "kvnode/docs/mutants.md";
 
 const HEAD: &str = "# Bugs that the simulation notices
@@ -130,7 +133,16 @@ impl Garden {
         Ok(match output.status.signal() {
             _ if output.status.success() => None,
             Some(TOOK_TOO_LONG) => Some(format!("not done after {LIMIT_CPU_SECONDS} s of computing")),
-            _ => Some(what.chars().take(160).collect()),
+            _ => Some(shortened(what)),
         })
+    }
+}
+
+/// The beginning of a text, in whole words: a test of the documents takes half a name for one that does not exist.
+fn shortened(text: &str) -> String {
+    let head: String = text.chars().take(VERDICT_CHARACTERS).collect();
+    match head.rsplit_once(' ') {
+        Some((words, _)) if head.chars().count() == VERDICT_CHARACTERS => format!("{words} ..."),
+        _ => head,
     }
 }
