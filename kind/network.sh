@@ -7,7 +7,6 @@ set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 
 cluster=$1
-POD_RANGE=10.244.0.0/16 # KIND's default
 
 k() { kubectl --context "kind-$cluster" "$@"; }
 
@@ -22,8 +21,10 @@ all_have_ranges() { ranges | awk -F '\t' 'NF != 3 || $2 == "" { bad = 1 } END { 
 
 wait_for "every node has its range of pod addresses" 60 all_have_ranges
 table=$(ranges)
+# KIND's defaults.
+if [[ $table == *:* ]]; then pod_range=fd00:10:244::/56; else pod_range=10.244.0.0/16; fi
 while IFS=$'\t' read -r node _ _; do
-  awk -F '\t' -v node="$node" -v all="$POD_RANGE" '
+  awk -F '\t' -v node="$node" -v all="$pod_range" '
     $1 == node { print "own", $2 }
     $1 != node { print "route", $2, $3 }
     END { print "cluster", all }' <<<"$table" |

@@ -53,7 +53,7 @@ spec:
             - |
               rule='FORWARD -m conntrack --ctstate NEW -j NFQUEUE --queue-num 100 --queue-bypass'
               if ! nft --check 'add table ip t; add chain ip t c; add rule ip t c queue num 100'; then
-                iptables -t mangle -C $rule || iptables -t mangle -A $rule
+                for tables in iptables ip6tables; do $tables -t mangle -C $rule || $tables -t mangle -A $rule; done
               fi
               exec /program --fail-open --nfqueue-id=100 --metrics-bind-address=127.0.0.1:9080
           # Ready once the kernel has somewhere to send the packets.

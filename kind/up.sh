@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Brings a KIND cluster up: `up.sh CLUSTER CONFIG`. A healthy one of that name is reused; a broken one is replaced. Where
 # public images can be pulled it is plain `kind create cluster`, elsewhere the offline node image is used.
+# IP_FAMILY=ipv6: a new cluster has no IPv4 addresses.
 # Never: touches a cluster of another name.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
-cluster=$1 config=$KIND_DIR/$2
+cluster=$1 config=$KIND_DIR/$2 merged=$CACHE/clusters/$1.config
 
 k() { kubectl --context "kind-$cluster" --request-timeout=10s "$@"; }
 
@@ -23,7 +24,8 @@ all_ready() {
 addresses_kept() {
   local node address
   while read -r node address; do
-    [ "$(docker inspect -f '{{.NetworkSettings.Networks.kind.IPAddress}}' "$node")" = "$address" ] || return 1
+    docker inspect -f '{{with .NetworkSettings.Networks.kind}}{{println .IPAddress}}{{.GlobalIPv6Address}}{{end}}' "$node" |
+      grep -qxF "$address" || return 1
   done < <(k get nodes -o jsonpath='{range .items[*]}{.metadata.name} {.status.addresses[?(@.type=="InternalIP")].address}{"\n"}{end}')
 }
 
@@ -58,12 +60,16 @@ create() {
   return 1
 }
 
+configure() {
+  mkdir -p "$(dirname "$merged")"
+  { cat "$config" && printf 'networking:\n  ipFamily: %s\n' "${IP_FAMILY:-ipv4}"; } >"$merged"
+}
+
 create_offline() {
-  local merged=$CACHE/clusters/$cluster.config image
+  local image
   image=$("$KIND_DIR/node/build.sh")
   if [ "$(grep -c 'role: control-plane' "$config")" -gt 1 ]; then "$KIND_DIR/balancer/build.sh"; fi
-  mkdir -p "$(dirname "$merged")"
-  cat "$config" "$KIND_DIR/offline.config" >"$merged"
+  cat "$KIND_DIR/offline.config" >>"$merged"
   quiet "creating KIND cluster $cluster from the offline node image" \
     create --config "$merged" --image "$image"
   quiet "connecting the pods of $cluster" "$KIND_DIR/network.sh" "$cluster"
@@ -72,7 +78,7 @@ create_offline() {
 
 create_online() {
   quiet "creating KIND cluster $cluster from $(public_node_image)" \
-    create --config "$config" --image "$(public_node_image)"
+    create --config "$merged" --image "$(public_node_image)"
 }
 
 "$KIND_DIR/tools.sh" kind kubectl
@@ -84,6 +90,7 @@ if exists; then
   quiet "removing the broken KIND cluster $cluster" kind delete cluster --name "$cluster"
 fi
 allow_watchers
+configure
 if offline; then create_offline; else create_online; fi
 wait_for "all nodes of $cluster are Ready" 180 all_ready
 quiet "name service of $cluster" k -n kube-system rollout status deployment/coredns --timeout=180s
