@@ -5,15 +5,20 @@ use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::{Api, ResourceExt};
 use kvnode_proto::etcdserverpb::{
-    auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient,
-    maintenance_client::MaintenanceClient, watch_client::WatchClient,
+    WatchCreateRequest, WatchRequest, WatchResponse, auth_client::AuthClient, cluster_client::ClusterClient,
+    kv_client::KvClient, maintenance_client::MaintenanceClient, watch_client::WatchClient,
+    watch_request::RequestUnion,
 };
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject};
 use std::{sync::Arc, time::Duration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsConnector;
-use tonic::transport::{Channel, Endpoint};
+use tokio_stream::StreamExt;
+use tonic::{
+    Streaming,
+    transport::{Channel, Endpoint},
+};
 
 /// The port on which members serve clients.
 const CLIENT_PORT: u16 = 2379;
@@ -164,9 +169,18 @@ impl Member {
         ClusterClient::new(self.channel.clone())
     }
 
-    /// The watch service.
-    pub fn watch(&self) -> WatchClient<Channel> {
-        WatchClient::new(self.channel.clone())
+    /// Watches all keys for what follows `revision`.
+    pub async fn watch_all_after(&self, revision: i64) -> Result<Streaming<WatchResponse>> {
+        let all = WatchCreateRequest {
+            key: vec![0].into(),
+            range_end: vec![0].into(),
+            start_revision: revision + 1,
+            ..WatchCreateRequest::default()
+        };
+        let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(all)) };
+        // A client that asks for nothing more is still there.
+        let requests = tokio_stream::iter([request]).chain(tokio_stream::pending());
+        Ok(WatchClient::new(self.channel.clone()).watch(requests).await?.into_inner())
     }
 
     /// The maintenance service.

@@ -10,12 +10,8 @@ use e2e::{
     wait::{Seen, until},
     writer::{self, Writer},
 };
-use kvnode_proto::etcdserverpb::{
-    DeleteRangeRequest, MemberListRequest, ResponseHeader, StatusRequest, WatchCreateRequest, WatchRequest,
-    watch_request::RequestUnion,
-};
+use kvnode_proto::etcdserverpb::{DeleteRangeRequest, MemberListRequest, ResponseHeader, StatusRequest};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
-use tokio_stream::StreamExt;
 use witness::report::Report;
 
 const ETCD: &str = include_str!("adoption/etcd.yaml");
@@ -165,16 +161,7 @@ impl Changes {
         };
         let deleted = member.kv().delete_range(registers).await?.into_inner();
         let seen = deleted.header.context("an answer has a header")?.revision;
-        let all = WatchCreateRequest {
-            key: vec![0].into(),
-            range_end: vec![0].into(),
-            start_revision: seen + 1,
-            ..WatchCreateRequest::default()
-        };
-        let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(all)) };
-        // A client that asks for nothing more is still there.
-        let requests = tokio_stream::iter([request]).chain(tokio_stream::pending());
-        let mut answers = member.watch().watch(requests).await?.into_inner();
+        let mut answers = member.watch_all_after(seen).await?;
         let (tell, told) = unbounded_channel();
         tokio::spawn(async move {
             while let Ok(Some(answer)) = answers.message().await {

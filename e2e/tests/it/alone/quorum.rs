@@ -8,9 +8,7 @@ use e2e::{
     trial::Trial,
     wait::{Seen, until},
 };
-use kvnode_proto::etcdserverpb::{
-    RangeRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
-};
+use kvnode_proto::etcdserverpb::RangeRequest;
 use tokio_stream::StreamExt;
 use tonic::Code;
 
@@ -115,15 +113,7 @@ async fn fools_no_client(cluster: &Cluster, before: i64) -> Result<()> {
     let refusal = member.kv().range(at(before)).await.err().map(|refusal| refusal.code());
     ensure!(refusal == Some(Code::OutOfRange), "revision {before} is answered with {refusal:?}");
 
-    let all = WatchCreateRequest {
-        key: vec![0].into(),
-        range_end: vec![0].into(),
-        start_revision: before + 1,
-        ..WatchCreateRequest::default()
-    };
-    let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(all)) };
-    let requests = tokio_stream::iter([request]).chain(tokio_stream::pending());
-    let answers = member.watch().watch(requests).await?.into_inner();
+    let answers = member.watch_all_after(before).await?;
     let mut news = answers.filter(|answer| !answer.as_ref().is_ok_and(|it| it.created && !it.canceled));
     let told = tokio::time::timeout(HEAL_LIMIT, news.next()).await.context("the watch says nothing")?;
     let told = told.context("the watch has ended")??;
