@@ -181,6 +181,12 @@ impl Action {
         matches!(self, Self::ExpandVolume { .. })
     }
 
+    /// True if it waits until the cluster's objects are as the plan wants them. A pod that only the fence of another member holds up
+    /// would have started whatever became of them.
+    pub fn needs_objects(&self) -> bool {
+        !matches!(self, Self::OpenGates { .. })
+    }
+
     /// True if both ask for the same change to the same objects; resource versions may differ.
     pub fn same_as(&self, other: &Self) -> bool {
         self.without_versions() == other.without_versions()

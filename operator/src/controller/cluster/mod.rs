@@ -107,9 +107,8 @@ impl Controller for Clusters {
             ctx.note_made(cluster, seen.observed.now, &made);
             // A policy that refuses a backup, for example, must not keep members from being mended.
             let is_besides = matches!(made, Err(PassError::Objects(ObjectsError::Besides(_))));
-            // Without a fence this pod would start, whatever became of other objects.
-            let opens_gates = matches!(plan.action, Some(Action::OpenGates { .. }));
-            if plan.action.is_none() || !(is_besides || opens_gates) {
+            let goes_on = |action: &Action| is_besides || !action.needs_objects();
+            if !plan.action.as_ref().is_some_and(goes_on) {
                 made?;
             }
         }
