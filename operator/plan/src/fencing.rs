@@ -89,6 +89,10 @@ fn refusal(facts: &Facts<'_>) -> Option<String> {
     let Some(view) = facts.view().filter(|_| recovery::open(facts).is_none()) else {
         return Some("no member is stopped before a quorum answers".to_owned());
     };
+    // Pods turn unready only some seconds after the alarm. A fenced member is not replaced, so its alarm would stand for ever.
+    if !facts.observed.corrupt.is_empty() {
+        return Some("an alarm for corruption keeps the members from serving".to_owned());
+    }
     // Members refuse a new one while too few of them are connected.
     let lacks = |ordinal: &Ordinal| view.at(*ordinal).is_none_or(|member| member.is_learner);
     if let Some(lacking) = (0..facts.target()).map(Ordinal).find(lacks) {

@@ -44,6 +44,16 @@ fn a_fenced_member_is_replaced_only_once_its_name_is_taken_out() {
 }
 
 #[test]
+fn a_corrupt_member_that_is_named_is_replaced_before_it_is_fenced() {
+    let mut world = at_rest();
+    let told = after(&mut world, &["corrupt 1", "fence 1"]);
+    assert!(told.contains(&(NoteKind::Warning, Reason::FenceRefused)), "{told:?}");
+    assert!(world.corrupt.is_empty(), "the alarm has ended with its member");
+    let told = [told, after(&mut world, &[])].concat();
+    assert!(told.contains(&(NoteKind::Normal, Reason::Fenced)), "{told:?}");
+}
+
+#[test]
 fn no_recovery_gives_up_a_member_that_is_named() {
     // In the second case the fence is refused.
     for (first, then) in [(&["fence 1"][..], "strand 2"), (&["strand 1", "strand 2"][..], "fence 1")] {

@@ -31,6 +31,7 @@ impl World {
         match action {
             Action::Fence { pod } => {
                 assert!(ordinal(&pod.name).is_some_and(is_kept), "only a voter that is named is fenced");
+                assert!(self.corrupt.is_empty(), "no member serves under an alarm for corruption");
                 let stays = |m: &&Member| !self.ordinal_of(m).is_some_and(|o| self.is_named(o));
                 let left = self.voters().into_iter().filter(stays).filter(|m| self.is_current(m)).count();
                 assert!(left >= quorum(self.voters().len()), "those that are not fenced serve at once");
