@@ -59,9 +59,9 @@ impl Controller for Clusters {
         let answers =
             look.as_ref().is_none_or(|look| asks_none(look) || look.observed.members.fresh().is_some());
         if answers {
-            ctx.turns.is_quick(&name);
+            ctx.turns.mark_quick(&name);
         } else {
-            ctx.turns.is_slow(&name);
+            ctx.turns.mark_slow(&name);
         }
         Ok(look)
     }
@@ -124,7 +124,7 @@ impl Controller for Clusters {
     }
 
     fn forget(ctx: &Context, name: &(String, String)) {
-        ctx.turns.is_quick(name);
+        ctx.turns.mark_quick(name);
         ctx.fleet.forget(name);
         ctx.root_passwords.forget(name);
         let conditions: Vec<_> = ConditionType::ALL.iter().map(|c| c.as_str()).collect();

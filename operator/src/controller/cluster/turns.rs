@@ -59,12 +59,12 @@ impl Turns {
     }
 
     /// Its members do not answer: it needs a turn from now on.
-    pub fn is_slow(&self, name: &Name) {
+    pub fn mark_slow(&self, name: &Name) {
         self.lock().slow.insert(name.clone());
     }
 
     /// Its members answer, or it is gone.
-    pub fn is_quick(&self, name: &Name) {
+    pub fn mark_quick(&self, name: &Name) {
         self.lock().slow.remove(name);
     }
 
@@ -82,14 +82,14 @@ mod tests {
         let turns = Turns::default();
         // No namespace has more than two of them.
         let name = |n: usize| (format!("n{}", n / 2), format!("c{n}"));
-        (0..=limits::SLOW_PASSES).for_each(|n| turns.is_slow(&name(n)));
+        (0..=limits::SLOW_PASSES).for_each(|n| turns.mark_slow(&name(n)));
         let mut held: Vec<_> = (0..limits::SLOW_PASSES).map(|n| turns.take(&name(n))).collect();
         assert!(held.iter().all(|turn| matches!(turn, Turn::Now { .. })));
         assert!(matches!(turns.take(&name(limits::SLOW_PASSES)), Turn::Later));
         assert!(matches!(turns.take(&name(999)), Turn::Now { .. }), "a healthy one is not held up");
         held.pop();
         assert!(matches!(turns.take(&name(limits::SLOW_PASSES)), Turn::Now { .. }));
-        turns.is_quick(&name(0));
+        turns.mark_quick(&name(0));
         assert!(matches!(turns.take(&name(0)), Turn::Now { _held: None }));
     }
 
@@ -98,7 +98,7 @@ mod tests {
         let turns = Turns::default();
         let name = |namespace: &str, n: usize| (namespace.to_owned(), format!("c{n}"));
         let take = |name: Name| {
-            turns.is_slow(&name);
+            turns.mark_slow(&name);
             turns.take(&name)
         };
         let held: Vec<_> = (0..limits::SLOW_PASSES).map(|n| take(name("many", n))).collect();

@@ -28,10 +28,10 @@ async fn clusters_without_quorum_share_a_few_turns_in_all_namespaces() {
     let other = Context::new(world.ctx.caches.clone(), world.shared.clone());
     let names = (0..limits::SLOW_PASSES).map(|number| (format!("n{}", number % 2), "core".to_owned()));
     let turns = names.map(|name| {
-        other.turns.is_slow(&name);
+        other.turns.mark_slow(&name);
         other.turns.take(&name)
     });
     let _held: Vec<_> = turns.collect();
-    world.ctx.turns.is_slow(&("db".to_owned(), "core".to_owned()));
+    world.ctx.turns.mark_slow(&("db".to_owned(), "core".to_owned()));
     assert_eq!(world.pass().await.unwrap(), limits::PASS_RETRY);
 }
