@@ -4,6 +4,7 @@
 
 mod certificates;
 mod compact;
+mod order;
 mod recover;
 mod replace;
 mod schedule;
@@ -33,8 +34,10 @@ use crate::observed::{ClusterView, KeyHash, Observed};
 use crate::plan::Plan;
 use crate::report::{Note, NoteKind};
 use crate::rollout;
-use crate::validate::{Mode, validate};
+use crate::validate::{Mode, planned};
 use crate::waiting::Waiting;
+
+pub use order::comes_first;
 
 /// All facts about one operation at one moment.
 #[derive(Clone, Debug)]
@@ -215,9 +218,10 @@ fn decide(observed: &ObservedOperation<'_>, status: &mut EtcdOperationStatus) ->
         let message = format!("EtcdCluster {} does not exist", spec.cluster_ref.name);
         return verdict(OperationPhase::Pending, Reason::ClusterMissing, message);
     };
-    let Ok(valid) = validate(&cluster.cluster, &cluster.settings) else {
+    let valid = planned(cluster);
+    if matches!(valid.mode, Mode::Invalid(_)) {
         return verdict(OperationPhase::Pending, Reason::InvalidSpec, "the cluster's spec cannot be planned");
-    };
+    }
     let has_begun = status.started_at.is_some();
     // What has begun otherwise is finished by the cluster's own plan.
     let next = maintenance(observed).closed_until();
