@@ -110,7 +110,10 @@ fn ready(
         // What the spec asks for, like a Deployment without replicas.
         return NewCondition { type_: ConditionType::Ready, ..hibernated(told) };
     }
-    if available.status != ConditionStatus::True {
+    // Members that are not to vote yet serve no client, and are where the spec wants them.
+    let is_beside =
+        matches!(told.waiting, Some(Waiting::Beside { .. })) && available.reason == Reason::Adopting;
+    if available.status != ConditionStatus::True && !is_beside {
         return condition(
             ConditionType::Ready,
             available.status,
@@ -143,7 +146,13 @@ fn available(told: &Told<'_>, previous: &[Condition]) -> NewCondition {
         before.map_or(told.facts.observed.now, |c| c.last_transition_time.0)
     };
     let no = |status, reason, message: &str| condition(type_, status, reason, since(message, begun(status)));
+    let has_voter = told.facts.all_serving().any(|(_, member)| !member.is_learner);
     match &told.facts.observed.linearizable_read {
+        // The client Service leads to our members alone.
+        Reading::Fresh(_) if told.facts.company().is_some() && !has_voter => {
+            let message = "only the members of the cluster that is joined serve clients";
+            no(ConditionStatus::False, operation_reason(OperationType::Adopt), message)
+        }
         Reading::Fresh(ReadAnswer::Value | ReadAnswer::Denied) => condition(
             type_,
             ConditionStatus::True,

@@ -70,6 +70,8 @@ fn members_go_as_far_as_they_are_to_and_no_further() {
         let status = world.pass().report.status;
         assert!(is(&status.conditions, ConditionType::Ready, ConditionStatus::True), "{status:?}");
         assert!(is(&status.conditions, ConditionType::Degraded, ConditionStatus::False), "{status:?}");
+        let is_available = is(&status.conditions, ConditionType::Available, ConditionStatus::True);
+        assert_eq!(is_available, votes > 0, "the client Service leads to our voters alone");
         assert_eq!((status.operation, status.summary.as_deref()), (None, Some("Joined")));
         world.go_on(JoinUntil::Alone);
         run(&mut world, 60);
