@@ -41,6 +41,9 @@ pub const VOTER_LAG_ENTRIES: u64 = 1000;
 /// Seconds that a learner's pod may be down before the learner makes room for other work: longer than a start takes.
 pub const LEARNER_PATIENCE_SECONDS: i64 = 60;
 
+/// Seconds after a claim was made in which the scheduler has looked at its first pod.
+pub const FIRST_SCHEDULING_SECONDS: i64 = 10;
+
 /// Seconds in which a process sees the ticket that its pod got. It takes a second or two; a kubelet that missed the change shows it
 /// after a minute or more.
 pub const TICKET_PATIENCE_SECONDS: i64 = 6;

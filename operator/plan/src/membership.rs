@@ -5,9 +5,9 @@
 //! remove:  (not the leader) -> member removed -> StatefulSet shrinks -> volume kept, quarantined before reuse
 //! replace: member that lost its data, or whose node is gone, removed -> volume set aside -> same ordinal is added anew
 //! ```
-//! Order of attention: the unfinished learner, lost members, members that lack, members that are too many: what
-//! stays is complete before anything that goes is taken away. No rule looks at which member it is, only at
-//! what it holds.
+//! Order of attention: the unfinished learner, lost members, members that lack, members that are too many, members that serve
+//! from a volume that Kubernetes has lost. What stays is complete before anything that goes is taken away. No rule looks at which
+//! member it is, only at what it holds.
 
 use std::cmp::Reverse;
 
@@ -33,29 +33,17 @@ pub fn change(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
         Learner::Step(step) => return step,
         learner => learner,
     };
-    let others: [fn(&Facts<'_>, &ClusterView<'_>) -> Step; 5] =
-        [disarm, stale_volume, lost_member, too_few, too_many];
-    for other in others {
-        match (other(facts, view), &learner) {
-            (Step::Rest, _)
-            | (Step::Wait(_), Learner::Stuck { .. } | Learner::Held)
-            | (Step::Act(Action::AddLearner { .. }), Learner::Held) => {}
-            // There is room for one learner: the one that cannot run or only tries an image goes, if another can join.
-            (
-                Step::Act(Action::AddLearner { pod, .. }),
-                Learner::Stuck { member, .. } | Learner::Follows { member },
-            ) if member.name != pod.name => {
-                let has_tried = matches!(learner, Learner::Follows { .. });
-                let why = if has_tried { RemovalReason::Tried } else { RemovalReason::NeverJoined };
-                return Step::Act(Action::RemoveMember { member: member.clone(), why });
-            }
-            (found, _) => return found,
-        }
-    }
-    match learner {
-        Learner::Stuck { waiting, .. } => Step::Wait(waiting),
-        Learner::Finished | Learner::Follows { .. } | Learner::Held | Learner::Step(_) => Step::Rest,
-    }
+    learner
+        .lets(disarm(facts, view))
+        .or_else(|| learner.lets(stale_volume(facts, view)))
+        .or_else(|| learner.lets(lost_member(facts, view)))
+        .or_else(|| learner.lets(too_few(facts, view)))
+        .or_else(|| learner.lets(too_many(facts, view)))
+        .or_else(|| learner.lets(unbound_member(facts, view)))
+        .or_else(|| match &learner {
+            Learner::Stuck { waiting, .. } => Step::Wait(waiting.clone()),
+            Learner::Finished | Learner::Follows { .. } | Learner::Held | Learner::Step(_) => Step::Rest,
+        })
 }
 
 /// How far the learner is, of which there is at most one.
@@ -77,6 +65,30 @@ enum Learner {
     Held,
 }
 
+impl Learner {
+    /// What becomes of another step beside this learner.
+    fn lets(&self, step: Step) -> Step {
+        // There is room for one learner: the one that cannot run or only tries an image goes, if another can join.
+        let make_room =
+            |member: &MemberRef, why| Step::Act(Action::RemoveMember { member: member.clone(), why });
+        match (self, step) {
+            (Self::Stuck { .. } | Self::Held, Step::Wait(_))
+            | (Self::Held, Step::Act(Action::AddLearner { .. })) => Step::Rest,
+            (Self::Stuck { member, .. }, Step::Act(Action::AddLearner { pod, .. }))
+                if member.name != pod.name =>
+            {
+                make_room(member, RemovalReason::NeverJoined)
+            }
+            (Self::Follows { member }, Step::Act(Action::AddLearner { pod, .. }))
+                if member.name != pod.name =>
+            {
+                make_room(member, RemovalReason::Tried)
+            }
+            (_, step) => step,
+        }
+    }
+}
+
 fn unfinished_learner(facts: &Facts<'_>, view: &ClusterView<'_>) -> Learner {
     let Some((ordinal, learner)) = view.learners().next() else { return Learner::Finished };
     let member = facts.member_ref(ordinal, learner.id);
@@ -84,8 +96,8 @@ fn unfinished_learner(facts: &Facts<'_>, view: &ClusterView<'_>) -> Learner {
     if ordinal.0 >= facts.places() {
         return needless_learner(facts, ordinal, member);
     }
-    // A claim that is being deleted lasts no longer than its pod, so its member may not vote.
-    if facts.volume(ordinal).is_some_and(|volume| volume.terminating) {
+    // A claim that is being deleted, or has lost its volume, lasts no longer than its pod, so its member may not vote.
+    if facts.volume(ordinal).is_some_and(|volume| volume.terminating) || is_unbound(facts, ordinal) {
         return remove(RemovalReason::VolumeLost);
     }
     if facts.is_gone(ordinal) {
@@ -132,9 +144,9 @@ fn needless_learner(facts: &Facts<'_>, ordinal: Ordinal, member: MemberRef) -> L
     }))
 }
 
-/// A pod that fails, is down, or has run for longer than a start takes without an answer.
+/// A pod that is refused, fails, is down, or has run for longer than a start takes without an answer.
 fn cannot_run(facts: &Facts<'_>, ordinal: Ordinal) -> bool {
-    let Some(pod) = facts.pod(ordinal) else { return false };
+    let Some(pod) = facts.pod(ordinal) else { return facts.refusal().is_some() };
     let silent = facts.down_seconds(pod).max(facts.seconds_since(pod.runs_since));
     pod.trouble.is_some() || silent >= limits::LEARNER_PATIENCE_SECONDS
 }
@@ -170,30 +182,24 @@ fn disarm(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
     former.map_or(Step::Rest, |member| Step::Act(Action::DisarmCorrupt { member: *member }))
 }
 
-/// A volume that cannot serve its member any more is taken out, so that a blank one can take its place.
+/// The useless volume of an ordinal without a member is taken out, so that a blank one can take its place.
 fn stale_volume(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
-    for ordinal in (0..facts.places()).map(Ordinal).filter(|o| !fencing::protects(facts, view, *o)) {
+    for ordinal in lacking(facts, view).filter(|o| !fencing::protects(facts, view, *o)) {
         let Some(volume) = facts.volume(ordinal) else { continue };
         let gone = facts.is_gone(ordinal);
         // A claim that is on its way out goes once its pod does; that pod may still have to be told.
-        if volume.terminating && facts.pod(ordinal).is_none_or(|p| p.terminating && !gone) {
-            continue;
+        let goes = volume.terminating && facts.pod(ordinal).is_none_or(|p| p.terminating && !gone);
+        if !goes && is_of_no_member(facts, view, volume) {
+            let end = if gone { PodEnd::NodeGone } else { PodEnd::Ordinary };
+            return Step::Act(set_aside(facts, volume, end));
         }
-        let is_misplaced = view.at(ordinal).is_none() && view.has_ordinal(ordinal);
-        let lost = volume.phase == VolumePhase::Lost && !is_misplaced;
-        let former = !view.has_ordinal(ordinal) && is_of_no_member(facts, view, ordinal);
-        if !lost && !former {
-            continue;
-        }
-        if let Some(member) = view.at(ordinal)
-            && let Err(waiting) = safety::may_remove(facts, view, Some(ordinal), member)
-        {
-            return Step::Wait(waiting);
-        }
-        let end = if gone { PodEnd::NodeGone } else { PodEnd::Ordinary };
-        return Step::Act(set_aside(facts, volume, end));
     }
     Step::Rest
+}
+
+/// True if the PersistentVolume of an ordinal's claim is gone. A pod that runs keeps what it has mounted, and no other pod starts.
+fn is_unbound(facts: &Facts<'_>, ordinal: Ordinal) -> bool {
+    facts.volume(ordinal).is_some_and(|volume| volume.phase == VolumePhase::Lost)
 }
 
 /// Takes a volume out of the cluster, and the pod that mounts it.
@@ -207,27 +213,47 @@ pub(crate) fn set_aside(facts: &Facts<'_>, volume: &VolumeView, end: PodEnd) -> 
 }
 
 /// What is on the volume of an ordinal without a member is of no use to the cluster: its process says so, or it serves a
-/// member that a quorum of the voters does not know, or nothing runs there since the node is gone.
-fn is_of_no_member(facts: &Facts<'_>, view: &ClusterView<'_>, ordinal: Ordinal) -> bool {
+/// member that a quorum of the voters does not know, or nothing runs there since the volume or the node is gone.
+fn is_of_no_member(facts: &Facts<'_>, view: &ClusterView<'_>, volume: &VolumeView) -> bool {
+    let ordinal = volume.ordinal;
     let serves_none = facts.serving(ordinal).is_some_and(|serving| !view.has(serving.member_id));
     let founded = matches!(facts.reported(ordinal), Some((_, MemberState::Founded { .. })));
     facts.exit(ordinal).is_some()
         || founded
-        || facts.is_gone(ordinal)
+        || is_unbound(facts, ordinal)
+        || (facts.is_gone(ordinal) && !never_had_a_node(facts, volume))
         || (serves_none && facts.quorum_agrees_on(view))
 }
 
-/// A voter that has lost its data may never speak again under its ID: it is removed, and its ordinal joins anew.
+/// True if no node has taken the pod since its claim was made. The next claim would fare no better, and each one leaves a volume.
+fn never_had_a_node(facts: &Facts<'_>, volume: &VolumeView) -> bool {
+    let waits =
+        facts.pod(volume.ordinal).filter(|pod| matches!(pod.trouble, Some(PodTrouble::Unschedulable { .. })));
+    let times = waits.and_then(|pod| pod.down_since).zip(volume.created_at);
+    times.is_some_and(|(down, made)| down.as_second() - made.as_second() <= limits::FIRST_SCHEDULING_SECONDS)
+}
+
+/// A voter that has lost its data may never speak again under its ID: it is removed, and its ordinal joins anew. Of several, one
+/// goes first that the others can do without.
 fn lost_member(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
-    let mut lost =
+    let lost =
         view.voters().filter_map(|(ordinal, member)| Some((ordinal, member, loss(facts, ordinal, member)?)));
-    let lost = lost.find(|(ordinal, _, why)| match why {
+    let lost = lost.filter(|(ordinal, _, why)| match why {
         // Its alarm keeps all members from serving, so its fence would be refused for ever.
         RemovalReason::Corrupt => !fencing::holds(facts, *ordinal),
         _ => !fencing::protects(facts, view, *ordinal),
     });
-    let Some((ordinal, member, why)) = lost else { return Step::Rest };
-    remove(facts, view, (Some(ordinal), member), why, Keep::Any)
+    let first = lost.min_by_key(|(o, member, _)| safety::may_remove(facts, view, Some(*o), member).is_err());
+    first.map_or(Step::Rest, |(ordinal, member, why)| {
+        remove(facts, view, (Some(ordinal), member), why, Keep::Any)
+    })
+}
+
+/// A voter that serves from a volume that is gone lasts as long as its pod. It is replaced once the cluster is complete: until
+/// then it may have the only copy.
+fn unbound_member(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
+    let unbound = view.voters().filter(|(o, _)| is_unbound(facts, *o) && !fencing::protects(facts, view, *o));
+    remove_one_of(facts, view, unbound.collect(), RemovalReason::VolumeLost, Keep::Any)
 }
 
 /// Removes a member that the others can do without; the leader hands over to one of `keep` first.
@@ -257,7 +283,8 @@ pub(crate) fn remove(
 /// Why a voter cannot stay a member, if so.
 fn loss(facts: &Facts<'_>, ordinal: Ordinal, member: &Member) -> Option<RemovalReason> {
     let serves_another = facts.serving(ordinal).is_some_and(|serving| serving.member_id != member.id);
-    if facts.lost_its_data(ordinal) || serves_another {
+    let cannot_start = is_unbound(facts, ordinal) && facts.serving(ordinal).is_none();
+    if facts.lost_its_data(ordinal) || serves_another || cannot_start {
         Some(RemovalReason::VolumeLost)
     } else if facts.observed.corrupt.contains(&member.id) {
         Some(RemovalReason::Corrupt)

@@ -15,6 +15,7 @@ mod maintenance;
 mod operations;
 mod recovery;
 mod rendered;
+mod repairs;
 mod repeated;
 mod schedules;
 mod script;

@@ -103,6 +103,7 @@ impl World {
             "copy-onto" => self.copy_onto(number),
             "bring-back" => self.bring_back(number),
             "strand" => self.strand(number),
+            "unbind" => self.unbind(number),
             "corrupt" => self.corrupt(number),
             "lose-claim" => self.lose_claim(number),
             "partition" => drop(self.partitioned.insert(number)),

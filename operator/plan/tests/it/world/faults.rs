@@ -132,6 +132,11 @@ impl World {
         self.kill(ordinal);
     }
 
+    /// The PersistentVolume of an ordinal is deleted by force. Its pod keeps what it has mounted.
+    pub fn unbind(&mut self, ordinal: u32) {
+        self.volumes.entry(ordinal).and_modify(|volume| volume.unbound = true);
+    }
+
     fn blank(&mut self, ordinal: u32) {
         if let Some(volume) = self.volumes.get_mut(&ordinal) {
             if let Some(former) = volume.data.take() {

@@ -126,6 +126,8 @@ pub struct Volume {
     pub lost: bool,
     /// The node it is bound to is gone.
     pub stranded: bool,
+    /// Its PersistentVolume was deleted by force.
+    pub unbound: bool,
     /// The EtcdCluster is among its owners.
     pub owned: bool,
 }
@@ -142,6 +144,7 @@ impl Volume {
             founded: None,
             lost: false,
             stranded: false,
+            unbound: false,
             owned: false,
         }
     }

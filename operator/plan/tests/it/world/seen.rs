@@ -222,7 +222,7 @@ impl World {
                 uid: volume.uid.clone(),
                 resource_version: "1".into(),
             },
-            phase: VolumePhase::Bound,
+            phase: if volume.unbound { VolumePhase::Lost } else { VolumePhase::Bound },
             terminating: volume.deleting,
             requested: Some(volume.size.clone()),
             capacity: Some(volume.capacity.clone()),
