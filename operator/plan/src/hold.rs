@@ -119,8 +119,9 @@ fn hold<'a>(facts: &Facts<'a>, former: &MemberTemplate, wanted: &MemberTemplate)
     if let Some(trial @ (Trial::Ahead | Trial::UnderWay)) = trial {
         return Some((Hold::Trial(trial), true));
     }
-    // Without quorum there is nothing to make a backup of.
-    if from == to || (is_at_fault && view.is_none()) {
+    // Without quorum, or before one of our members votes, there is nothing to make a backup of.
+    let serves = view.is_some_and(|view| view.voters().next().is_some());
+    if from == to || (is_at_fault && !serves) {
         return None;
     }
     // A backup of another day is too old.

@@ -146,7 +146,8 @@ fn available(told: &Told<'_>, previous: &[Condition]) -> NewCondition {
         before.map_or(told.facts.observed.now, |c| c.last_transition_time.0)
     };
     let no = |status, reason, message: &str| condition(type_, status, reason, since(message, begun(status)));
-    let has_voter = told.facts.all_serving().any(|(_, member)| !member.is_learner);
+    let has_voter = told.facts.all_serving().any(|(_, member)| !member.is_learner)
+        || told.facts.pods().any(|pod| pod.ready);
     match &told.facts.observed.linearizable_read {
         // The client Service leads to our members alone.
         Reading::Fresh(_) if told.facts.company().is_some() && !has_voter => {

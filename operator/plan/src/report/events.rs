@@ -58,7 +58,10 @@ fn flipped(type_: ConditionType, was: &Condition, is: &Condition) -> Option<Note
         (ConditionType::Available, "True") => (NoteKind::Normal, "GainQuorum"),
         // As asked: the action is told.
         (ConditionType::Available, "False")
-            if matches!(reason, Reason::Hibernating | Reason::Hibernated | Reason::Waking) =>
+            if matches!(
+                reason,
+                Reason::Hibernating | Reason::Hibernated | Reason::Waking | Reason::Adopting
+            ) =>
         {
             return None;
         }

@@ -290,3 +290,15 @@ fn a_record_that_is_lost_is_written_anew() {
     run(&mut world, 10);
     assert_taken_over(&world);
 }
+
+#[test]
+fn an_image_that_does_not_start_is_corrected_without_a_backup_before_a_member_votes() {
+    let mut world = World::joining(3, 3);
+    ["schedule nightly", "bad-image kvnode:typo", "image kvnode:typo"]
+        .iter()
+        .for_each(|line| world.command(line));
+    run(&mut world, 20);
+    ["backups-fail no member serves", "image kvnode:2"].iter().for_each(|line| world.command(line));
+    run(&mut world, 60);
+    assert!(votes_of_ours(&world) > 0, "{:?}", plan(&world.observe()).waiting);
+}
