@@ -5,9 +5,9 @@
 //! remove:  (not the leader) -> member removed -> StatefulSet shrinks -> volume kept, quarantined before reuse
 //! replace: member that lost its data, or whose node is gone, removed -> volume set aside -> same ordinal is added anew
 //! ```
-//! Order of attention: the unfinished learner, lost members, members that lack, members that are too many, members that serve
-//! from a volume that Kubernetes has lost. What stays is complete before anything that goes is taken away. No rule looks at which
-//! member it is, only at what it holds.
+//! Order of attention: the unfinished learner, lost members, members that lack, members that serve from a volume that
+//! Kubernetes has lost, members that are too many. What stays is complete before anything that goes is taken away. No rule looks
+//! at which member it is, only at what it holds.
 
 use std::cmp::Reverse;
 
@@ -22,7 +22,9 @@ use crate::formation;
 use crate::hibernation;
 use crate::ids::Ordinal;
 use crate::limits;
-use crate::observed::{ClusterView, Member, PodTrouble, PodView, ServingMember, VolumePhase, VolumeView};
+use crate::observed::{
+    ClusterView, Member, PodPhase, PodTrouble, PodView, ServingMember, VolumePhase, VolumeView,
+};
 use crate::plan::PodMembers;
 use crate::safety;
 use crate::waiting::{ScaleBack, Waiting};
@@ -38,8 +40,8 @@ pub fn change(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
         .or_else(|| learner.lets(stale_volume(facts, view)))
         .or_else(|| learner.lets(lost_member(facts, view)))
         .or_else(|| learner.lets(too_few(facts, view)))
-        .or_else(|| learner.lets(too_many(facts, view)))
         .or_else(|| learner.lets(unbound_member(facts, view)))
+        .or_else(|| learner.lets(too_many(facts, view)))
         .or_else(|| match &learner {
             Learner::Stuck { waiting, .. } => Step::Wait(waiting.clone()),
             Learner::Finished | Learner::Follows { .. } | Learner::Held | Learner::Step(_) => Step::Rest,
@@ -252,7 +254,12 @@ fn lost_member(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
 /// A voter that serves from a volume that is gone lasts as long as its pod. It is replaced once the cluster is complete: until
 /// then it may have the only copy.
 fn unbound_member(facts: &Facts<'_>, view: &ClusterView<'_>) -> Step {
-    let unbound = view.voters().filter(|(o, _)| is_unbound(facts, *o) && !fencing::protects(facts, view, *o));
+    if !(0..facts.target()).all(|ordinal| view.votes(Ordinal(ordinal))) {
+        return Step::Rest;
+    }
+    let is_due =
+        |o: Ordinal| o.0 < facts.target() && is_unbound(facts, o) && !fencing::protects(facts, view, o);
+    let unbound = view.voters().filter(|(ordinal, _)| is_due(*ordinal));
     remove_one_of(facts, view, unbound.collect(), RemovalReason::VolumeLost, Keep::Any)
 }
 
@@ -283,7 +290,9 @@ pub(crate) fn remove(
 /// Why a voter cannot stay a member, if so.
 fn loss(facts: &Facts<'_>, ordinal: Ordinal, member: &Member) -> Option<RemovalReason> {
     let serves_another = facts.serving(ordinal).is_some_and(|serving| serving.member_id != member.id);
-    let cannot_start = is_unbound(facts, ordinal) && facts.serving(ordinal).is_none();
+    let has_mounted =
+        facts.pod(ordinal).is_some_and(|pod| !pod.terminating && pod.phase == PodPhase::Running);
+    let cannot_start = is_unbound(facts, ordinal) && !has_mounted;
     if facts.lost_its_data(ordinal) || serves_another || cannot_start {
         Some(RemovalReason::VolumeLost)
     } else if facts.observed.corrupt.contains(&member.id) {

@@ -39,6 +39,30 @@ fn members_whose_volumes_kubernetes_has_lost_are_replaced_one_at_a_time() {
 }
 
 #[test]
+fn no_second_member_on_a_lost_volume_goes_before_the_first_is_back() {
+    // Its successor is a learner that cannot run; or it has none yet, and another member does not answer.
+    for (members, trouble) in [(3, "kill 2"), (2, "partition 1")] {
+        let mut world = at_rest();
+        until(&mut world, &["unbind 0", "unbind 1", "unbind 2"], |world| ids(world).len() == 2);
+        until(&mut world, &[], |world| world.members.len() == members);
+        ["refuse-pods exceeded quota", trouble, "wait 120"].iter().for_each(|line| world.command(line));
+        for _ in 0..30 {
+            world.pass();
+            world.tick();
+            assert_eq!(ids(&world).len(), 2, "{trouble}");
+        }
+    }
+}
+
+#[test]
+fn a_cluster_does_not_shrink_to_a_member_on_a_lost_volume() {
+    let mut world = at_rest();
+    let former = ids(&world)[0];
+    until(&mut world, &["unbind 0", "scale 1"], |world| world.members.len() == 1);
+    assert_ne!(ids(&world), [former]);
+}
+
+#[test]
 fn the_only_copy_on_a_lost_volume_is_saved_by_more_members() {
     let mut world = World::new(spec(1));
     until(&mut world, &[], |world| ids(world).len() == 1 && plan(&world.observe()).action.is_none());
