@@ -294,7 +294,7 @@ impl Action {
         };
         let message = match reason {
             // It takes several steps. The same words make one event of them.
-            Reason::ClusterCreated => "the first member creates the cluster".to_owned(),
+            Reason::ClusterCreated => "the first member is being set up".to_owned(),
             _ => self.to_string(),
         };
         Note { kind: NoteKind::Normal, reason, action: verb, message, related }
