@@ -292,7 +292,7 @@ fn loss(facts: &Facts<'_>, ordinal: Ordinal, member: &Member) -> Option<RemovalR
     let serves_another = facts.serving(ordinal).is_some_and(|serving| serving.member_id != member.id);
     let has_mounted =
         facts.pod(ordinal).is_some_and(|pod| !pod.terminating && pod.phase == PodPhase::Running);
-    let cannot_start = is_unbound(facts, ordinal) && !has_mounted;
+    let cannot_start = is_unbound(facts, ordinal) && !has_mounted && facts.serving(ordinal).is_none();
     if facts.lost_its_data(ordinal) || serves_another || cannot_start {
         Some(RemovalReason::VolumeLost)
     } else if facts.observed.corrupt.contains(&member.id) {
