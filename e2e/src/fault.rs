@@ -47,11 +47,13 @@ pub enum MemberFault {
     CopyOfAnother,
     /// The volume claim and the pod are deleted.
     VolumeDeleted,
+    /// The PersistentVolume is deleted by force while the pod runs, so that its claim is `Lost`.
+    VolumeLost,
 }
 
 impl MemberFault {
     /// All of them.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Killed,
         Self::Deleted,
         Self::DeletedAtOnce,
@@ -60,6 +62,7 @@ impl MemberFault {
         Self::SetBack,
         Self::CopyOfAnother,
         Self::VolumeDeleted,
+        Self::VolumeLost,
     ];
 
     /// Whether the member has lost what it acknowledged, so that another one has to take its place.
@@ -96,6 +99,12 @@ impl MemberFault {
             Self::VolumeDeleted => {
                 cluster.kubectl(&["delete", "pvc", &format!("data-{pod}"), "--wait=false"]).await?;
                 delete(cluster, pod, &at_once).await
+            }
+            Self::VolumeLost => {
+                let volume = volume_of(cluster, pod).await?;
+                cluster.kubectl(&["delete", "pv", &volume, "--wait=false"]).await?;
+                let free = r#"{"metadata":{"finalizers":null}}"#;
+                cluster.kubectl(&["patch", "pv", &volume, "--type=merge", "--patch", free]).await.map(drop)
             }
         }
     }
@@ -288,4 +297,9 @@ pub async fn node_of(cluster: &Cluster, pod: &str) -> Result<String> {
     let node = object.spec.and_then(|spec| spec.node_name).unwrap_or_default();
     ensure!(!node.is_empty(), "pod {pod} runs on no node");
     Ok(node)
+}
+
+/// The PersistentVolume of a member.
+pub async fn volume_of(cluster: &Cluster, pod: &str) -> Result<String> {
+    cluster.kubectl(&["get", "pvc", &format!("data-{pod}"), "-o", "jsonpath={.spec.volumeName}"]).await
 }

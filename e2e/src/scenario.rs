@@ -145,7 +145,8 @@ impl Scenario {
         }
     }
 
-    async fn kubectl_with_input(&self, args: &[&str], input: &str) -> Result<String> {
+    /// Runs `kubectl` in this scenario's namespace with this text as its input.
+    pub async fn kubectl_with_input(&self, args: &[&str], input: &str) -> Result<String> {
         let global = ["--context", &self.context, "--namespace", &self.namespace];
         command::run_with_input("kubectl", global.iter().chain(args), input).await
     }

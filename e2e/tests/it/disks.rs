@@ -126,6 +126,11 @@ fn each_members_volume_is_deleted() {
 }
 
 #[test]
+fn each_members_persistent_volume_is_deleted_by_force() {
+    each_member("volume_lost", MemberFault::VolumeLost);
+}
+
+#[test]
 fn each_member_is_killed() {
     each_member("killed", MemberFault::Killed);
 }

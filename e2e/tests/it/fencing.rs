@@ -21,6 +21,15 @@ fn a_fenced_member_stays_away_and_comes_back_as_the_member_that_it_was() {
         cluster.wait_condition("Fenced", "True", HEAL_LIMIT).await?;
         trial.serves().await?;
 
+        // The others are a bare quorum, so the disruption budget lets none of them go.
+        let other = cluster.pod_names().into_iter().find(|pod| *pod != leader).context("there are three")?;
+        let path = format!("/api/v1/namespaces/{}/pods/{other}/eviction?dryRun=All", scenario.namespace);
+        let eviction =
+            format!(r#"{{"apiVersion":"policy/v1","kind":"Eviction","metadata":{{"name":"{other}"}}}}"#);
+        let answer = scenario.kubectl_with_input(&["create", "--raw", &path, "-f", "-"], &eviction).await;
+        let is_refused = answer.as_ref().is_err_and(|why| format!("{why:#}").contains("disruption budget"));
+        ensure!(is_refused, "the eviction of {other} is answered with {answer:?}");
+
         let waits = async |before: &str| {
             until("another pod to wait at its gate", HEAL_LIMIT, async || {
                 let pod = cluster.pods.get(&leader).await?;

@@ -58,7 +58,8 @@ fn a_cluster_whose_quorum_is_lost_for_good_goes_on_from_one_member() {
         let cluster = trial.cluster.clone();
         // The survivor leads until the quorum is lost, so its log has every write that was acknowledged.
         fault::operate_with(&cluster, "lead", "MoveLeader", &["member: core-0"]).await?;
-        let volumes = [volume(&cluster, "core-1").await?, volume(&cluster, "core-2").await?];
+        let volumes =
+            [fault::volume_of(&cluster, "core-1").await?, fault::volume_of(&cluster, "core-2").await?];
         let away = PodsAway::send(&cluster, ["core-1", "core-2"].map(str::to_owned)).await;
         let recovered = async {
             cluster.wait_condition("Available", "False", HEAL_LIMIT).await?;
@@ -122,11 +123,6 @@ async fn fools_no_client(cluster: &Cluster, before: i64) -> Result<()> {
         "a watcher that has seen revision {before} is told {told:?}"
     );
     Ok(())
-}
-
-/// The PersistentVolume of a member.
-async fn volume(cluster: &Cluster, pod: &str) -> Result<String> {
-    cluster.kubectl(&["get", "pvc", &format!("data-{pod}"), "-o", "jsonpath={.spec.volumeName}"]).await
 }
 
 /// Waits until a PersistentVolume is marked, stays, and serves no claim.
