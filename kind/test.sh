@@ -2,7 +2,7 @@
 # Runs every test: the tests of all crates, clients that others wrote, etcd's own tests, a comparison with etcd, then the
 # end-to-end tests on a KIND cluster of their own, which is removed afterwards (KEEP=1 keeps it). Those wait much of their time,
 # so lint and the long searches go on beside them. QUICK=1 leaves out the promises that do the same to each member or node in turn,
-# or wait for minutes; `make chaos` strikes with the same faults.
+# wait for minutes, or show little that the others do not; `make chaos` strikes with the same faults.
 # Never: goes on for longer than a step after a failure, and never counts a test that did not run as passed.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -14,7 +14,8 @@ SEARCHES=(toy::ends search:: clusters_keep_their_promises_in_every_storm)
 # Simulated clusters beside the thousand that are always the same.
 FRESH_SEEDS=200
 LONG_PROMISES=(disks::each operator_killed:: certificates::clients certificates::expired tls::certificates drains::a_cluster nodes::
-  documents::the_data api_server:: fencing::the_pod space::a_member)
+  documents::the_data api_server:: fencing::the_pod space::a_member pods::data_survives upgrades::a_new_image backup::a_schedule
+  leader::a_killed isolation:: bad_input::an_image install::the_data)
 
 cluster_begun=''
 
