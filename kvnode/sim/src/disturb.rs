@@ -7,11 +7,11 @@ use kvnode_storage::vfs::CrashPlan;
 
 use crate::{
     clock::{MILLISECOND, SECOND},
-    machine::Trap,
+    machine::{Machine, Trap},
     network::Weather,
     oracle::Judgement,
     sim::{Event, Sim},
-    world::Phase,
+    world::{Phase, World},
 };
 
 /// One piece of trouble, and when the next one comes.
@@ -26,8 +26,8 @@ pub(crate) fn disturb(sim: &mut Sim) -> Judgement {
     sim.after(between(MILLISECOND, pause), Event::Disturb);
     let Some(any) = world.random.borrow_mut().pick(&world.wires.running()) else { return Ok(()) };
     let kind = world.below(16);
-    // Leaders are where it hurts, and a leader has to answer for its disk.
-    let leads = world.chance(if kind == 11 { 800 } else { 300 });
+    // Leaders are where it hurts, and a leader has to answer for its pauses and its disk.
+    let leads = world.chance(if matches!(kind, 9 | 11) { 800 } else { 300 });
     let machine = world.leader().filter(|_| leads).unwrap_or(any);
     match kind {
         0..=1 => {
@@ -51,15 +51,11 @@ pub(crate) fn disturb(sim: &mut Sim) -> Judgement {
         7..=8 => cut_off(sim, machine),
         9 => {
             world.note(|| format!("m{machine} is paused"));
-            let until = world.clock.micros() + between(SECOND / 2, 5 * SECOND);
+            let until = world.clock.micros() + between(SECOND / 2, 8 * SECOND);
             sim.machines.entry(machine).and_modify(|machine| machine.paused_until = until);
         }
         10 => sim.weather = Weather::draw(&mut world.random.borrow_mut()),
-        11 => {
-            world.note(|| format!("the disk of m{machine} hangs"));
-            let until = world.clock.micros() + between(SECOND / 2, 5 * SECOND);
-            sim.machines.entry(machine).and_modify(|machine| machine.stalls.stop(PartName::Log, until));
-        }
+        11 => hang(sim, machine, between(SECOND / 2, 5 * SECOND)),
         12 => {
             world.stats.borrow_mut().ended += 1;
             world.note(|| format!("m{machine} is asked to end"));
@@ -73,6 +69,27 @@ pub(crate) fn disturb(sim: &mut Sim) -> Judgement {
         _ => lose(sim, machine),
     }
     Ok(())
+}
+
+/// The disk of a machine hangs, or all disks do, as when they are on one storage system.
+fn hang(sim: &mut Sim, machine: u64, lasts: u64) {
+    let (world, all) = (&sim.world, sim.world.chance(500));
+    for home in sim.machines.values_mut().filter(|home| all || home.number == machine) {
+        world.note(|| format!("the disk of m{} hangs", home.number));
+        home.stalls.stop(PartName::Log, world.clock.micros() + lasts);
+        // Much was written at once then, and much depends on the order in which the log tells of it.
+        if world.chance(500) {
+            home.stalls.set(Trap { part: PartName::Log, after: 1, lasts: world.below(SECOND / 2) });
+        }
+    }
+}
+
+/// Now and then holds the applier of a member up within its next `effects`. For moments that faults at random seldom meet.
+pub(crate) fn ambush(world: &World, home: &mut Machine, effects: u64) {
+    if world.phase.get() == Phase::Storm && world.chance(world.ambush_permille) {
+        let lasts = SECOND + world.below(7 * SECOND);
+        home.stalls.set(Trap { part: PartName::Apply, after: world.below(effects), lasts });
+    }
 }
 
 /// Cuts one machine off, or splits all of them in two, or cuts one direction only; for a while.

@@ -1,4 +1,4 @@
-//! Clients that hold leases, each with a key on it. They renew at any member, and stop one day: the lease then has to end, but
+//! Clients that hold leases, each with a key on it. They renew at one member or at any, and stop one day: the lease then has to end, but
 //! never before its time.
 
 use std::rc::Rc;
@@ -31,7 +31,9 @@ pub async fn run(world: Rc<World>) {
 
 /// A new lease, and the key on it.
 async fn grant(user: &mut User) -> Option<(LeaseId, Bytes)> {
-    let (number, ttl) = (user.world.number(), 2 + user.world.below(4));
+    // Only a long lease outlasts an election and the pause of a leader.
+    let ttl = if user.world.chance(300) { 10 } else { 2 + user.world.below(4) };
+    let number = user.world.number();
     let (id, began) = (i64::try_from(number).ok()?, user.world.clock.micros());
     let request = LeaseGrantRequest { id, ttl: i64::try_from(ttl).ok()? };
     let Ok(Applied { response: Response::LeaseGrant(granted), .. }) =
@@ -57,11 +59,17 @@ pub fn lease_of(key: &[u8]) -> Option<i64> {
 /// Renews it for a while.
 async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) {
     let world = Rc::clone(&user.world);
+    // Some holders keep their connection to the member that leads now, whatever becomes of it.
+    let kept = world.leader().filter(|_| world.chance(500));
     for _ in 0..world.below(12) {
         world.pause(2 * SECOND).await;
         let began = world.clock.micros();
         let renew = move |member: Reached| async move { member.lease_renew(lease).await };
-        match world.ask(renew).await {
+        let answer = match kept {
+            Some(machine) => world.ask_at(machine, renew).await,
+            None => world.ask(renew).await,
+        };
+        match answer {
             Some(Ok(0)) => {
                 return world.judge(world.oracle.borrow().lease_refused(key, world.clock.micros()));
             }
@@ -69,6 +77,7 @@ async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) {
                 let lives = u64::try_from(seconds).unwrap_or(0) * SECOND;
                 world.oracle.borrow_mut().lease_lives(key, began, lives, world.clock.micros());
                 world.stats.borrow_mut().renewals += 1;
+                ask_leader(&world, lease, key).await;
             }
             Some(Err(_)) | None => world.oracle.borrow_mut().lease_may_live(key, began),
         }
@@ -77,5 +86,17 @@ async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) {
         world.oracle.borrow_mut().lease_ends(key);
         // The answer may be lost; then it ends by itself.
         user.propose(Command::LeaseRevoke(LeaseRevokeRequest { id: lease.0 })).await;
+    }
+}
+
+/// Whichever member renewed the lease, the leader has to know of that much time.
+async fn ask_leader(world: &World, lease: LeaseId, key: &Bytes) {
+    let Some(leader) = world.leader() else { return };
+    let ask =
+        move |member: Reached| async move { (member.status().term, member.time_to_live_here(lease).await) };
+    if let Some((term, Ok(left))) = world.ask_at(leader, ask).await {
+        // It tells whole seconds.
+        let ends_before = world.clock.micros() + u64::try_from(left.ttl_seconds + 1).unwrap_or(0) * SECOND;
+        world.judge(world.oracle.borrow().lease_is_counted(key, term, ends_before));
     }
 }

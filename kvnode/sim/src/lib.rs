@@ -9,7 +9,7 @@
 //! service of the client port does with its member. [`oracle`] and [`history`] judge: answers are linearizable, watchers hear
 //! everything once and in order, no lease ends early and every one ends, members at the same index have the same state and
 //! would write the same checkpoint, nothing that a disk promised is forgotten, a bit that rots on a disk is noticed, no part of
-//! a member keeps the processor busy for nothing.
+//! a member keeps the processor busy for nothing. [`leaders`] judges what a leader knows, and for how long it goes on.
 //!
 //! Two things test the judges. `mutants/*.txt` lists bugs to plant in members, and some seed has to notice each. And a run can be
 //! written down for the robustness suite of etcd ([`Sim::report`]), which judges it by code that is not ours.
@@ -25,6 +25,7 @@ mod clock;
 mod disturb;
 mod history;
 mod holders;
+mod leaders;
 mod machine;
 mod mutants;
 mod network;

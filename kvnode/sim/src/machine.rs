@@ -21,16 +21,21 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     checkpoints::image,
-    clock::{Clock, SECOND},
+    clock::{Clock, MILLISECOND, SECOND},
+    leaders::Tenure,
     network::{Outbox, Questions, Reached},
     random::Random,
     tokens::Tokens,
     world::World,
 };
 
-/// Small, so that a run sees many segments; and large enough for the few that are kept to hold a whole run.
-pub const SEGMENT_BYTES: u64 = 16 << 10;
+/// So small that a run sees many segments, or so small that each checkpoint releases some.
+const SEGMENT_BYTES: [u64; 2] = [16 << 10, 2 << 10];
+/// The few segments that are kept hold a whole run.
 const WHOLE_SEGMENT_BYTES: u64 = 256 << 10;
+
+/// A member's heartbeat interval.
+pub const TICK: u64 = 100 * MILLISECOND;
 
 /// How often the parts of a member may go on in a second. In a storm it is some hundred times.
 const STEPS_A_SECOND: u64 = 5_000;
@@ -52,6 +57,7 @@ pub struct Machine {
     pub life: u64,
     pub paused_until: u64,
     pub stalls: Stalls,
+    pub segment_bytes: u64,
     birth: Birth,
     /// How long a write to its disk takes at most.
     disk_us: u64,
@@ -120,8 +126,8 @@ pub struct Process {
     pub judged: u64,
     /// Whether the log was caught at work by a disk that hangs.
     pub log_hangs: bool,
-    /// The term that it led when last seen, and whether it was the only voter then.
-    pub led: Option<(u64, bool)>,
+    /// If it led when last seen.
+    pub tenure: Option<Tenure>,
 }
 
 /// What a start found.
@@ -141,6 +147,7 @@ impl Machine {
             life: 0,
             paused_until: 0,
             stalls: Stalls::default(),
+            segment_bytes: SEGMENT_BYTES[random.below(2) as usize],
             birth,
             disk_us: [200, 2_000, 50_000][random.below(3) as usize],
         }
@@ -166,7 +173,7 @@ impl Machine {
         settings: &Settings,
         metrics: &Arc<Metrics>,
     ) -> Result<Start, String> {
-        let segment_bytes = if world.is_for_etcd() { WHOLE_SEGMENT_BYTES } else { SEGMENT_BYTES };
+        let segment_bytes = if world.is_for_etcd() { WHOLE_SEGMENT_BYTES } else { self.segment_bytes };
         let disk = disk_of_member(&self.disk, segment_bytes);
         let (recovered, was_torn) = self.recover(&disk, settings).map_err(|error| error.to_string())?;
         let (state, view) = (recovered.raft.hard_state, recovered.store.view());
@@ -196,7 +203,7 @@ impl Machine {
             steps: (0, 0),
             judged: 0,
             log_hangs: false,
-            led: None,
+            tenure: None,
         });
         Ok(Start { state, applied: view.applied().0.0, revision: view.revision().0, was_torn })
     }

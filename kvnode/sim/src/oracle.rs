@@ -202,6 +202,17 @@ impl Oracle {
         }
     }
 
+    /// The leader of `term` says that a lease ends before this time. A leader that has been replaced may know of less.
+    pub fn lease_is_counted(&self, key: &Bytes, term: u64, ends_before: u64) -> Judgement {
+        let is_newest = self.leaders.keys().next_back() == Some(&term);
+        match self.leases.get(key) {
+            Some(lease) if is_newest && ends_before + LEASE_SLACK < lease.until => {
+                Err(Violation(format!("the leader of term {term} knows nothing of a renewal of {key:?}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Changes of a revision that was heard of for the first time.
     pub fn changed(&mut self, revision: i64, changes: &[Change], now: u64) {
         for change in changes.iter().filter(|change| change.value.is_none()) {

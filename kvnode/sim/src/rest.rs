@@ -7,7 +7,13 @@ use kvnode_mvcc::{MemberId, View, membership::Member};
 use kvnode_proto::{etcdserverpb::RangeRequest, raftpb::ConfState};
 use kvnode_raft::Role;
 
-use crate::{checkpoints::is_scrubbed, machine::Process, oracle::Judgement, sim::Sim, world::Members};
+use crate::{
+    checkpoints::is_scrubbed,
+    machine::Process,
+    oracle::{Judgement, Violation},
+    sim::Sim,
+    world::Members,
+};
 
 impl Sim {
     fn members(&self) -> impl Iterator<Item = (u64, Option<&Process>)> {
@@ -72,7 +78,6 @@ impl Sim {
                 "decides about leases and does not lead, or the other way round",
             ),
             (view.alarms(0).is_empty(), "has an alarm although nothing is wrong"),
-            (conf_state(&view) == raft.conf_state(), "counts members that raft does not, or others"),
             (members.ever.iter().all(is_known), "forgot that there was a member"),
         ];
         facts.into_iter().find(|(is_so, _)| !is_so).map(|(_, what)| what)
@@ -118,6 +123,17 @@ impl Sim {
         }
         lines.join("\n")
     }
+}
+
+/// A member that has applied all that it knows to be committed counts the same members in its state and in raft.
+pub(crate) fn judge_members(machine: u64, process: &Process, view: &View) -> Judgement {
+    let (raft, index) = (process.parts.raft(), view.applied().0.0);
+    if index == raft.term_and_commit().1 && conf_state(view) != raft.conf_state() {
+        return Err(Violation(format!(
+            "at index {index} raft and the state of m{machine} count other members"
+        )));
+    }
+    Ok(())
 }
 
 fn has_leased_keys(view: &View) -> bool {

@@ -14,7 +14,7 @@ use kvnode_storage::{
 
 use crate::{
     checkpoints::image,
-    machine::{SEGMENT_BYTES, disk_of_member},
+    machine::disk_of_member,
     oracle::{Judgement, Violation},
     random::Random,
     sim::Sim,
@@ -30,17 +30,18 @@ impl Sim {
         let machines: Vec<u64> = self.machines.keys().copied().collect();
         let Some(number) = random.pick(&machines) else { return Ok(()) };
         let disk = self.machines[&number].disk.crash(random.next());
-        let config = self.member_settings.store;
+        let start =
+            |disk: &SimDisk| start(disk, self.machines[&number].segment_bytes, self.member_settings.store);
         let wrong = |what: &str| Violation(format!("m{number}, from a copy of its disk: {what}"));
         // The first start cuts off what was being written, so all copies begin alike.
-        if start(&disk, config).map_err(|error| wrong(&error.to_string()))?.is_none() {
+        if start(&disk).map_err(|error| wrong(&error.to_string()))?.is_none() {
             return Ok(());
         }
-        let whole = start(&disk.crash(0), config).map_err(|error| wrong(&error.to_string()))?;
+        let whole = start(&disk.crash(0)).map_err(|error| wrong(&error.to_string()))?;
         for _ in 0..BITS {
             let copy = disk.crash(0);
             let place = rot(&copy, &mut random).map_err(|error| wrong(&error.to_string()))?;
-            match start(&copy, config) {
+            match start(&copy) {
                 Ok(found) if found == whole => {}
                 Ok(_) => {
                     return Err(wrong(&format!("it starts with another state after the rotting of {place}")));
@@ -55,8 +56,12 @@ impl Sim {
 
 /// What a member begins with, and the checkpoint that it would write at once. `None` if there is no log, or none that another
 /// member ever heard of.
-fn start(disk: &SimDisk, config: Config) -> Result<Option<(DurableState, Vec<u8>)>, RecoveryError> {
-    let disk = disk_of_member(disk, SEGMENT_BYTES);
+fn start(
+    disk: &SimDisk,
+    segment_bytes: u64,
+    config: Config,
+) -> Result<Option<(DurableState, Vec<u8>)>, RecoveryError> {
+    let disk = disk_of_member(disk, segment_bytes);
     if !Wal::exists(&*disk.vfs, &disk.wal_dir)? {
         return Ok(None);
     }

@@ -20,19 +20,19 @@ use kvnode_member::{
 };
 use kvnode_metrics::{Metrics, MetricsLevel};
 use kvnode_mvcc::{Config, MemberId, lease::clock::LeaseCheckpointing, membership::Member};
-use kvnode_proto::raftpb::{Message, MessageType};
-use kvnode_raft::{PreVote, Role, SnapshotOutcome};
+use kvnode_proto::raftpb::{EntryType, Message, MessageType};
+use kvnode_raft::{PreVote, SnapshotOutcome};
 
 use crate::{
     administrator, clients,
     clock::{MILLISECOND, SECOND},
-    disturb, holders,
-    machine::{Birth, Machine, Trap},
+    disturb, holders, leaders,
+    machine::{Birth, Machine, TICK},
     network::{Weather, url},
     oracle::{ELECTION_TIMEOUT, Judgement, LEARNERS_MAX, Violation},
     random::Random,
     report::write_log,
-    rights,
+    rest, rights,
     stats::Stats,
     tasks::Tasks,
     watchers,
@@ -41,8 +41,6 @@ use crate::{
 
 /// How long a healed cluster may take until every member serves again, and then until all agree.
 const RECOVERY: u64 = 120 * SECOND;
-/// How often in a thousand times another part gets a turn between two effects of one.
-const PREEMPTED_PERMILLE: u64 = 50;
 /// How long a member that was sent a snapshot has to ask for what follows it.
 const CATCH_UP: u64 = 5 * SECOND;
 
@@ -104,6 +102,8 @@ pub struct Sim {
     pub(crate) machines: BTreeMap<u64, Machine>,
     pub(crate) weather: Weather,
     pub(crate) member_settings: MemberSettings,
+    /// How often in a thousand times another part gets a turn between two effects of one.
+    preempted_permille: u64,
     metrics: Arc<Metrics>,
     tasks: Tasks,
     queue: BTreeMap<(u64, u64), Event>,
@@ -124,6 +124,7 @@ impl Sim {
         let with_rights = random.chance(300) && settings.judge == Judge::Own;
         let mut sim = Self {
             settings,
+            preempted_permille: [50, 50, 500][random.below(3) as usize],
             world: Rc::new(World::new(random, settings.judge)),
             machines: BTreeMap::new(),
             weather,
@@ -157,6 +158,7 @@ impl Sim {
             clients::run(world()).boxed_local(),
             clients::run(world()).boxed_local(),
             clients::run(world()).boxed_local(),
+            holders::run(world()).boxed_local(),
             holders::run(world()).boxed_local(),
             watchers::run(world()).boxed_local(),
             watchers::run(world()).boxed_local(),
@@ -380,7 +382,7 @@ impl Sim {
         while !is_trapped {
             process.parts.advance(part);
             is_trapped = home.stalls.catches(part, now);
-            if !process.parts.is_handing_out(part) || self.world.chance(PREEMPTED_PERMILLE) {
+            if !process.parts.is_handing_out(part) || self.world.chance(self.preempted_permille) {
                 break;
             }
         }
@@ -408,8 +410,11 @@ impl Sim {
 
     fn judge_part(&mut self, machine: u64, part: PartName) -> Judgement {
         let (world, Some(home)) = (&self.world, self.machines.get_mut(&machine)) else { return Ok(()) };
-        if part == PartName::Raft {
-            judge_role(world, home)?;
+        if part == PartName::Raft && leaders::judge(world, home)? {
+            world.stats.borrow_mut().elections += 1;
+            world.note(|| format!("m{machine} leads a new term"));
+            // A leader that is held up in its first steps may lead no more when it goes on.
+            disturb::ambush(world, home, 12);
         }
         let Some(process) = &mut home.process else { return Ok(()) };
         match part {
@@ -418,6 +423,7 @@ impl Sim {
                 if view.applied().0.0 != process.judged {
                     process.judged = view.applied().0.0;
                     world.oracle.borrow_mut().applied(machine, &view)?;
+                    rest::judge_members(machine, process, &view)?;
                 }
             }
             PartName::Checkpoint => world.stats.borrow_mut().checkpoints += 1,
@@ -568,6 +574,16 @@ impl Sim {
     fn arrive(&mut self, to: u64, packet: Packet) -> Judgement {
         let Packet { from, message, state } = packet;
         let receiver = MemberId(message.to);
+        if let Some(home) = self.machines.get_mut(&to) {
+            if let Some(tenure) = home.process.as_mut().and_then(|process| process.tenure.as_mut()) {
+                tenure.hears(MemberId(message.from));
+            }
+            // Raft goes on from these at once, and the state only when the applier gets there.
+            if state.is_some() || message.entries.iter().any(|entry| entry.r#type() != EntryType::EntryNormal)
+            {
+                disturb::ambush(&self.world, home, 2);
+            }
+        }
         let process = self.machines.get(&to).and_then(|machine| machine.process.as_ref());
         let sender = self.machines.get(&from).and_then(|machine| machine.process.as_ref());
         if let Some(sender) = sender {
@@ -609,46 +625,15 @@ impl Sim {
     }
 }
 
-/// A member that leads does so alone in its term, and goes on until others take its place.
-fn judge_role(world: &World, home: &mut Machine) -> Judgement {
-    let (machine, Some(process)) = (home.number, &mut home.process) else { return Ok(()) };
-    let raft = process.parts.raft();
-    let (role, term) = (raft.role().0, raft.term_and_commit().0);
-    let leads_or_led = role == Role::Leader || process.led.is_some();
-    let is_alone = leads_or_led && raft.conf_state().voters == [process.member.member_id().0];
-    let led = process.led.take().filter(|(before, _)| *before == term);
-    if role != Role::Leader {
-        match led {
-            Some((_, true)) if is_alone => {
-                let what = format!("m{machine} is the only voter and gave up leading in term {term}");
-                return Err(Violation(what));
-            }
-            Some(_) if process.log_hangs => world.stats.borrow_mut().made_room += 1,
-            _ => {}
-        }
-        return Ok(());
-    }
-    process.led = Some((term, is_alone));
-    if world.oracle.borrow_mut().leads(machine, term, world.clock.micros())? {
-        world.stats.borrow_mut().elections += 1;
-        world.note(|| format!("m{machine} leads term {term}"));
-        // A leader that is held up in its first steps may lead no more when it goes on.
-        if world.phase.get() == Phase::Storm && world.chance(100) {
-            let lasts = SECOND + world.below(4 * SECOND);
-            home.stalls.set(Trap { part: PartName::Apply, after: world.below(12), lasts });
-        }
-    }
-    Ok(())
-}
-
 /// As the flags would set them, but small, so that a short run sees everything.
 fn member_settings(random: &mut Random, judge: Judge) -> MemberSettings {
+    let pre_vote = if random.chance(500) { PreVote::On } else { PreVote::Off };
     let mut one_of = |choices: [u64; 3]| choices[random.below(3) as usize];
     MemberSettings {
-        tick: Duration::from_millis(100),
+        tick: Duration::from_micros(TICK),
         election_timeout: Duration::from_micros(ELECTION_TIMEOUT),
         initial_election_tick_advance: one_of([0, 1, 1]) == 1,
-        pre_vote: PreVote::On,
+        pre_vote,
         request_timeout: Duration::from_secs(3),
         max_request_bytes: 1 << 20,
         watch_fragment_bytes: 1 << 20,

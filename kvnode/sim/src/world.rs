@@ -90,6 +90,8 @@ pub struct World {
     pub members: RefCell<Members>,
     /// How many keys clients write. Few of them change often; many make an index of several levels.
     pub keys: u64,
+    /// How often in a thousand times an applier is held up at a moment where that hurts.
+    pub ambush_permille: u64,
     /// For etcd's judge, if it has a say.
     pub report: Option<RefCell<Report>>,
     /// Machines that are gone with their disks.
@@ -109,6 +111,7 @@ impl World {
     pub fn new(mut random: Random, judge: Judge) -> Self {
         Self {
             keys: [5, 5, 300][random.below(3) as usize],
+            ambush_permille: [0, 100, 600][random.below(3) as usize],
             report: (judge == Judge::Etcd).then(RefCell::default),
             clock: Clock::new(),
             wires: Wires::default(),
