@@ -14,8 +14,10 @@ use crate::{
 
 /// Goes on for ever.
 pub async fn run(world: Rc<World>) {
+    // One change may follow closely on another.
+    let patience = if world.chance(300) { SECOND / 2 } else { 3 * SECOND };
     loop {
-        world.pause(3 * SECOND).await;
+        world.pause(patience).await;
         if let Some(leader) = world.leader() {
             act(&world, leader).await;
         }

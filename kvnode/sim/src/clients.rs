@@ -25,6 +25,9 @@ use crate::{
 /// Revisions that clients keep when they compact.
 const KEPT: i64 = 10;
 
+/// How often a client may read what it has just written, each time at any member.
+const LOOKS: usize = 3;
+
 /// What a client wants: operations that happen at once.
 struct Wish {
     operations: Vec<Request>,
@@ -41,8 +44,13 @@ pub async fn run(world: Rc<World>) {
     let mut user = User::new(Rc::clone(&world), "root");
     // The newest write that this client knows of each key.
     let mut known = BTreeMap::new();
+    // What it reads next, without a pause.
+    let mut looks: Vec<Bytes> = Vec::new();
     loop {
-        world.pause(SECOND).await;
+        let written = looks.pop();
+        if written.is_none() {
+            world.pause(SECOND).await;
+        }
         if world.phase.get() == Phase::Rest {
             continue;
         }
@@ -50,10 +58,14 @@ pub async fn run(world: Rc<World>) {
             compact(&mut user).await;
             continue;
         }
-        let (wish, began) = (draw(&world, &known), world.clock.micros());
+        let (wish, began) = (written.map_or_else(|| draw(&world, &known), read), world.clock.micros());
         match ask(&mut user, &wish).await {
             Some(Ok(Ok(told))) => {
                 remember(&mut known, &told);
+                // A read is most likely to be stale right after a write.
+                if let Some(change) = told.changes.first().filter(|_| world.chance(500)) {
+                    looks = vec![change.key.clone(); LOOKS];
+                }
                 note(&world, Done { began, ended: world.clock.micros(), told });
             }
             Some(Ok(Err(violation))) => world.judge(Err(violation)),
@@ -98,6 +110,11 @@ async fn compact(user: &mut User) {
 /// One of the keys that clients write.
 pub fn name(number: u64) -> Bytes {
     format!("k{number:03}").into()
+}
+
+fn read(key: Bytes) -> Wish {
+    let single = RangeRequest { key, ..RangeRequest::default() };
+    Wish { operations: vec![Request::RequestRange(single)], only_if: None }
 }
 
 fn draw(world: &World, known: &BTreeMap<Bytes, i64>) -> Wish {

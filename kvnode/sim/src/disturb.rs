@@ -48,7 +48,7 @@ pub(crate) fn disturb(sim: &mut Sim) -> Judgement {
             let plan = if at_sync { CrashPlan::AtSync(after / 3) } else { CrashPlan::AtChange(after) };
             sim.machines[&machine].disk.arm(plan);
         }
-        7..=8 => cut_off(sim, machine),
+        7..=8 => _ = cut_off(sim, machine),
         9 => {
             world.note(|| format!("m{machine} is paused"));
             let until = world.clock.micros() + between(SECOND / 2, 8 * SECOND);
@@ -92,8 +92,23 @@ pub(crate) fn ambush(world: &World, home: &mut Machine, effects: u64) {
     }
 }
 
-/// Cuts one machine off, or splits all of them in two, or cuts one direction only; for a while.
-pub(crate) fn cut_off(sim: &mut Sim, machine: u64) {
+/// Now and then the power of a machine fails in the first writes of a member that has just started.
+pub(crate) fn fail_again(world: &World, home: &Machine) {
+    if world.phase.get() == Phase::Storm && home.life > 0 && world.chance(150) {
+        home.disk.arm(CrashPlan::AtChange(world.below(3)));
+    }
+}
+
+/// Cuts off a machine on which a part stands still. The part may stand until raft has caught up with the others again.
+pub(crate) fn overtake(sim: &mut Sim, machine: u64, part: PartName) {
+    let until = sim.world.clock.micros() + cut_off(sim, machine) + 2 * SECOND;
+    if sim.world.chance(500) {
+        sim.machines.entry(machine).and_modify(|machine| machine.stalls.stop(part, until));
+    }
+}
+
+/// Cuts one machine off, or splits all of them in two, or cuts one direction only. Returns for how long.
+fn cut_off(sim: &mut Sim, machine: u64) -> u64 {
     let world = Rc::clone(&sim.world);
     world.stats.borrow_mut().partitions += 1;
     let others: Vec<u64> = sim.machines.keys().copied().filter(|other| *other != machine).collect();
@@ -111,6 +126,7 @@ pub(crate) fn cut_off(sim: &mut Sim, machine: u64) {
     }
     let while_cut = world.random.borrow_mut().between(SECOND / 2, 8 * SECOND);
     sim.after(while_cut, Event::Mend);
+    while_cut
 }
 
 /// A machine is gone with its disk: at most one at a time, and only where the others still are a quorum.

@@ -20,12 +20,21 @@ pub async fn run(world: Rc<World>) {
     let mut user = User::new(Rc::clone(&world), "root");
     loop {
         world.pause(2 * SECOND).await;
-        if world.phase.get() == Phase::Storm
-            && !world.is_new()
-            && let Some((lease, key)) = grant(&mut user).await
-        {
-            hold(&mut user, lease, &key).await;
-        }
+        take_lease(&mut user).await;
+    }
+}
+
+/// Holds one lease, from now on.
+pub async fn once(world: Rc<World>) {
+    take_lease(&mut User::new(world, "root")).await;
+}
+
+async fn take_lease(user: &mut User) {
+    if user.world.phase.get() == Phase::Storm
+        && !user.world.is_new()
+        && let Some((lease, key)) = grant(user).await
+    {
+        hold(user, lease, &key).await;
     }
 }
 
@@ -61,11 +70,15 @@ async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) {
     let world = Rc::clone(&user.world);
     // Some holders keep their connection to the member that leads now, whatever becomes of it.
     let kept = world.leader().filter(|_| world.chance(500));
+    // A leader that was replaced and has not heard of it cannot know the lease. It is asked first, before it notices.
+    let mut former = world.wires.former_leader();
     for _ in 0..world.below(12) {
-        world.pause(2 * SECOND).await;
+        if former.is_none() {
+            world.pause(2 * SECOND).await;
+        }
         let began = world.clock.micros();
         let renew = move |member: Reached| async move { member.lease_renew(lease).await };
-        let answer = match kept {
+        let answer = match former.take().or(kept) {
             Some(machine) => world.ask_at(machine, renew).await,
             None => world.ask(renew).await,
         };

@@ -26,6 +26,8 @@ pub struct Tenure {
     awake: u64,
     /// For each voter, how long the leader had run when it last heard that one, or came to know it.
     heard: BTreeMap<u64, u64>,
+    /// To whom it was handing over at its last step, if it was.
+    transferee: MemberId,
 }
 
 impl Tenure {
@@ -35,13 +37,18 @@ impl Tenure {
     }
 
     /// The leader takes a step. Returns whether it has heard a quorum lately.
-    fn goes_on(&mut self, own: MemberId, voters: &[u64], now: u64) -> bool {
+    fn goes_on(&mut self, status: &Status, now: u64) -> bool {
+        let voters = status.progress.iter().filter(|peer| !peer.learner);
+        let voters: Vec<u64> = voters.map(|peer| peer.id.0).collect();
+        let before = std::mem::replace(&mut self.transferee, status.transferee);
+        let begins_transfer = status.transferee.is_some() && status.transferee != before;
         self.awake += (now - std::mem::replace(&mut self.stepped, now)).min(TICK);
-        // Another membership has another quorum, which the leader has not looked for yet.
-        if !self.heard.keys().eq(voters) {
+        // Another membership has another quorum, which the leader has not looked for yet. A transfer gets a whole election timeout,
+        // as in etcd, and puts the next look off.
+        if !self.heard.keys().eq(&voters) || begins_transfer {
             self.heard = voters.iter().map(|voter| (*voter, self.awake)).collect();
         }
-        self.hears(own);
+        self.hears(status.leader);
         self.heard.values().filter(|heard| self.awake - **heard <= ALONE).count() > voters.len() / 2
     }
 }
@@ -63,10 +70,14 @@ pub fn judge(world: &World, home: &mut Machine) -> Result<bool, Violation> {
     }
     let status = raft.status();
     judge_progress(machine, &status)?;
-    let voters = status.progress.iter().filter(|peer| !peer.learner);
-    let voters: Vec<u64> = voters.map(|peer| peer.id.0).collect();
-    let mut tenure = tenure.unwrap_or(Tenure { term, stepped: now, awake: 0, heard: BTreeMap::new() });
-    if !tenure.goes_on(own, &voters, now) {
+    let mut tenure = tenure.unwrap_or(Tenure {
+        term,
+        stepped: now,
+        awake: 0,
+        heard: BTreeMap::new(),
+        transferee: MemberId::NONE,
+    });
+    if !tenure.goes_on(&status, now) {
         return Err(Violation(format!("m{machine} goes on leading term {term} and hears no quorum")));
     }
     process.tenure = Some(tenure);

@@ -61,6 +61,8 @@ pub struct Machine {
     birth: Birth,
     /// How long a write to its disk takes at most.
     disk_us: u64,
+    /// And a checkpoint, which on some machines stands for a large one.
+    checkpoint_us: u64,
 }
 
 /// Single parts of a member that stand still: the log, since its disk hangs; others, since their thread gets no processor.
@@ -140,6 +142,7 @@ pub struct Start {
 
 impl Machine {
     pub fn new(number: u64, birth: Birth, random: &mut Random) -> Self {
+        let disk_us = [200, 2_000, 50_000][random.below(3) as usize];
         Self {
             number,
             disk: SimDisk::new(),
@@ -149,7 +152,8 @@ impl Machine {
             stalls: Stalls::default(),
             segment_bytes: SEGMENT_BYTES[random.below(2) as usize],
             birth,
-            disk_us: [200, 2_000, 50_000][random.below(3) as usize],
+            disk_us,
+            checkpoint_us: if random.chance(250) { 4 * SECOND } else { 4 * disk_us },
         }
     }
 
@@ -255,7 +259,7 @@ impl Machine {
                     PartName::Raft => 100,
                     PartName::Log => disk_us,
                     PartName::Apply | PartName::Hash => 1_000,
-                    PartName::Checkpoint => 4 * disk_us,
+                    PartName::Checkpoint => self.checkpoint_us,
                 };
                 // A thread that is woken takes a moment.
                 process.runs[slot] = schedule(part, now + random.between(20, longest));

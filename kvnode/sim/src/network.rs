@@ -126,6 +126,15 @@ impl Wires {
         leaders.max().map(|(_, id)| id)
     }
 
+    /// The machine of a member that believes to lead while another one leads a higher term.
+    pub fn former_leader(&self) -> Option<u64> {
+        let newest = self.newest_leader()?;
+        let ends = self.0.lock();
+        let is_former =
+            |member: &Reached| member.member_id() != newest && member.status().role == Role::Leader;
+        ends.members.iter().find(|(_, member)| is_former(member)).map(|(machine, _)| *machine)
+    }
+
     /// Calls that were made since the last look: each runs on its machine.
     pub fn take_served(&self) -> Vec<(u64, BoxFuture<'static, ()>)> {
         std::mem::take(&mut self.0.lock().served)

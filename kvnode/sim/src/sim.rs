@@ -402,20 +402,22 @@ impl Sim {
             self.world.stats.borrow_mut().trapped += 1;
             // What it did not do yet is then overtaken by what the others do.
             if self.world.chance(500) {
-                disturb::cut_off(self, machine);
+                disturb::overtake(self, machine, part);
             }
         }
         Ok(())
     }
 
     fn judge_part(&mut self, machine: u64, part: PartName) -> Judgement {
-        let (world, Some(home)) = (&self.world, self.machines.get_mut(&machine)) else { return Ok(()) };
-        if part == PartName::Raft && leaders::judge(world, home)? {
-            world.stats.borrow_mut().elections += 1;
-            world.note(|| format!("m{machine} leads a new term"));
+        let world = &Rc::clone(&self.world);
+        if let Some(home) = self.machines.get_mut(&machine).filter(|_| part == PartName::Raft)
+            && leaders::judge(world, home)?
+        {
             // A leader that is held up in its first steps may lead no more when it goes on.
             disturb::ambush(world, home, 12);
+            self.elected(machine);
         }
+        let Some(home) = self.machines.get_mut(&machine) else { return Ok(()) };
         let Some(process) = &mut home.process else { return Ok(()) };
         match part {
             PartName::Apply => {
@@ -442,6 +444,16 @@ impl Sim {
                 Ok(())
             }
             Some(reason) => Err(Violation(format!("m{machine} ends by itself: {reason}"))),
+        }
+    }
+
+    /// While the former leader has not heard of the election, a lease is granted that it cannot know.
+    fn elected(&mut self, machine: u64) {
+        self.world.stats.borrow_mut().elections += 1;
+        self.world.note(|| format!("m{machine} leads a new term"));
+        let processes = self.machines.values().filter_map(|machine| machine.process.as_ref());
+        if processes.filter(|process| process.tenure.is_some()).count() > 1 {
+            self.tasks.spawn(None, holders::once(Rc::clone(&self.world)).boxed_local());
         }
     }
 
@@ -499,6 +511,7 @@ impl Sim {
         world.stats.borrow_mut().restarts += u64::from(again);
         world.stats.borrow_mut().torn_tails += u64::from(start.was_torn);
         world.oracle.borrow().started(machine, &start.state)?;
+        disturb::fail_again(&world, home);
         if let Some(process) = &mut home.process {
             for task in std::mem::take(&mut process.parts.tasks) {
                 self.tasks.spawn(Some(machine), task);
