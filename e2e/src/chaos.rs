@@ -139,13 +139,14 @@ impl Round {
                 fault.strike(scenario, &trial.cluster, &pod(&trial.cluster, ordinal)).await
             }
             Disturbance::AllPods => fault::delete_all_pods(&trial.cluster).await,
+            // Two members whose volumes are tied to one node never leave it together: quorum would be lost.
+            Disturbance::Drain(ordinal) | Disturbance::NodeGone(ordinal)
+                if shares_node(&trial.cluster, ordinal).await? =>
+            {
+                MemberFault::Deleted.strike(scenario, &trial.cluster, &pod(&trial.cluster, ordinal)).await
+            }
             Disturbance::Drain(ordinal) => {
-                let pod = pod(&trial.cluster, ordinal);
-                let node = fault::node_of(&trial.cluster, &pod).await?;
-                // Two members whose volumes are tied to one node never leave it together: quorum would be lost.
-                if fault::pods_on(&trial.cluster, &node).await?.len() > 1 {
-                    return MemberFault::Deleted.strike(scenario, &trial.cluster, &pod).await;
-                }
+                let node = fault::node_of(&trial.cluster, &pod(&trial.cluster, ordinal)).await?;
                 fault::drain(&trial.cluster, &node).await
             }
             Disturbance::Operation(kind) => {
@@ -191,6 +192,12 @@ impl Round {
             }
         }
     }
+}
+
+/// A member that replaces one of a node that is gone may have to join another member on its node.
+async fn shares_node(cluster: &Cluster, ordinal: u16) -> Result<bool> {
+    let node = fault::node_of(cluster, &pod(cluster, ordinal)).await?;
+    Ok(fault::pods_on(cluster, &node).await?.len() > 1)
 }
 
 fn pod(cluster: &Cluster, ordinal: u16) -> String {
