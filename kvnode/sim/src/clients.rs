@@ -50,6 +50,9 @@ pub async fn run(world: Rc<World>) {
         let written = looks.pop();
         if written.is_none() {
             world.pause(SECOND).await;
+        } else if world.is_for_etcd() {
+            // That judge takes two requests of a client at one moment for concurrent ones.
+            world.clock.pass(1).await;
         }
         if world.phase.get() == Phase::Rest {
             continue;
