@@ -25,7 +25,7 @@ addresses_kept() {
   local node address
   while read -r node address; do
     docker inspect -f '{{with .NetworkSettings.Networks.kind}}{{println .IPAddress}}{{.GlobalIPv6Address}}{{end}}' "$node" |
-      grep -qxF "$address" || return 1
+      grep -xF "$address" >/dev/null || return 1
   done < <(k get nodes -o jsonpath='{range .items[*]}{.metadata.name} {.status.addresses[?(@.type=="InternalIP")].address}{"\n"}{end}')
 }
 
