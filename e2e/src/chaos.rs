@@ -194,7 +194,7 @@ impl Round {
     }
 }
 
-/// A member that replaces one of a node that is gone may have to join another member on its node.
+/// True if another member runs on the same node. That comes about when a node was gone.
 async fn shares_node(cluster: &Cluster, ordinal: u16) -> Result<bool> {
     let node = fault::node_of(cluster, &pod(cluster, ordinal)).await?;
     Ok(fault::pods_on(cluster, &node).await?.len() > 1)

@@ -84,7 +84,7 @@ fn hang(sim: &mut Sim, machine: u64, lasts: u64) {
     }
 }
 
-/// Now and then holds the applier of a member up within its next `effects`. For moments that faults at random seldom meet.
+/// Now and then holds the applier of a member up within its next `effects`. Random faults seldom meet the right moment.
 pub(crate) fn ambush(world: &World, home: &mut Machine, effects: u64) {
     if world.phase.get() == Phase::Storm && world.chance(world.ambush_permille) {
         let lasts = SECOND + world.below(7 * SECOND);

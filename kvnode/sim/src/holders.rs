@@ -1,5 +1,5 @@
-//! Clients that hold leases, each with a key on it. They renew at one member or at any, and stop one day: the lease then has to end, but
-//! never before its time.
+//! Clients that hold leases, each with a key on it. They renew at one member or at any, and stop one day: the lease
+//! then has to end, but never before its time.
 
 use std::rc::Rc;
 

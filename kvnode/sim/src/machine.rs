@@ -29,7 +29,7 @@ use crate::{
     world::World,
 };
 
-/// So small that a run sees many segments, or so small that each checkpoint releases some.
+/// A run sees many segments. With the smaller size each checkpoint releases some.
 const SEGMENT_BYTES: [u64; 2] = [16 << 10, 2 << 10];
 /// The few segments that are kept hold a whole run.
 const WHOLE_SEGMENT_BYTES: u64 = 256 << 10;
@@ -61,7 +61,7 @@ pub struct Machine {
     birth: Birth,
     /// How long a write to its disk takes at most.
     disk_us: u64,
-    /// And a checkpoint, which on some machines stands for a large one.
+    /// How long a checkpoint takes at most. On some machines that is as long as a large one takes.
     checkpoint_us: u64,
 }
 
@@ -128,7 +128,7 @@ pub struct Process {
     pub judged: u64,
     /// Whether the log was caught at work by a disk that hangs.
     pub log_hangs: bool,
-    /// If it led when last seen.
+    /// Its tenure, if it led at its last step.
     pub tenure: Option<Tenure>,
 }
 
