@@ -78,6 +78,7 @@ impl Sim {
                 "decides about leases and does not lead, or the other way round",
             ),
             (view.alarms(0).is_empty(), "has an alarm although nothing is wrong"),
+            (conf_state(&view) == raft.conf_state(), "counts members that raft does not, or others"),
             (members.ever.iter().all(is_known), "forgot that there was a member"),
         ];
         facts.into_iter().find(|(is_so, _)| !is_so).map(|(_, what)| what)
