@@ -9,6 +9,7 @@
 //! | `RangeStream` with a sort target but no order | etcd sorts each piece by itself and goes on behind its last key, so keys are lost; never sent |
 //! | whether a simple token outlives a restart | depends on what etcd had flushed; users log in again |
 //! | member and cluster ids of clusters of three, and of members added later | made from ports and the time; replaced by small numbers |
+//! | a member that is added within a second of another one | with the same URLs it has the same ID, unless the second has just changed on that side; the driver waits |
 //! | peer ports in URLs | they must differ on one machine; replaced by names |
 //! | ids of leases that the server chose | dice; replaced by one number |
 //! | `raft_term` in clusters of three | depends on how many elections it took; single members are compared |

@@ -33,6 +33,9 @@ const PROGRESS_MAX: Duration = Duration::from_millis(500);
 /// Twice the time after which etcd has written down that a compaction is done.
 const ETCD_FLUSHES: Duration = Duration::from_millis(200);
 
+/// The ID of a new member is made from its URLs and the second of the clock.
+const ID_CHANGES: Duration = Duration::from_secs(1);
+
 /// How long leases of a few seconds may live on.
 const EXPIRY_MAX: Duration = Duration::from_secs(30);
 
@@ -177,6 +180,9 @@ impl Pair<'_> {
             if let Some(difference) = self.settle().await? {
                 return Ok(Some(difference));
             }
+        }
+        if let Some(added) = self.ours.added_at.filter(|_| call.method == "Cluster/MemberAdd") {
+            tokio::time::sleep_until((added + ID_CHANGES).into()).await;
         }
         if self.case.setup.members > 1 {
             self.prepare(call).await?;

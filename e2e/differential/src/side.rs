@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, HashMap},
     path::Path,
+    time::Instant,
 };
 
 use anyhow::{Result, bail};
@@ -28,6 +29,8 @@ pub struct Side {
     pub names: Names,
     pub streams: BTreeMap<String, WatchStream>,
     pub cluster: Cluster,
+    /// When a member was added last.
+    pub added_at: Option<Instant>,
     tokens: HashMap<String, String>,
     clients: Vec<Client>,
     schema: Schema,
@@ -51,6 +54,7 @@ impl Side {
             names: Names { members: setup.members, unlike: setup.members > 1, ..Names::default() },
             streams: BTreeMap::new(),
             cluster,
+            added_at: None,
             tokens: HashMap::new(),
             clients,
             schema: schema.clone(),
@@ -96,6 +100,7 @@ impl Side {
     /// Remembers a member whose id was made from the time.
     pub fn learn_added(&mut self, id: u64) {
         self.bindings.added = id;
+        self.added_at = Some(Instant::now());
         self.names.unlike = true;
         let name = 100 + self.names.ids.len() as u64;
         self.rename(id, name);
