@@ -15,7 +15,7 @@ packages_of() {
     node) echo "busybox-static debootstrap" ;;
     images) echo "busybox-static" ;;
     lint) echo "shellcheck" ;;
-    release) echo "gcc-aarch64-linux-gnu" ;;
+    release) echo "gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
     conformance) have python3 || echo "python3"; echo "iproute2" ;;
     fuzz) have c++ || echo "g++" ;;
     clients) echo "libprotobuf-dev openssl postgresql protobuf-compiler"; toolchains ;;
