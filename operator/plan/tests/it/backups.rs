@@ -95,10 +95,7 @@ fn secret(keys: &[&str]) -> Secret {
 
 fn ready_world() -> World {
     let mut world = World::new(spec(3));
-    (0..40).for_each(|_| {
-        world.pass();
-        world.tick();
-    });
+    world.run(40);
     world
 }
 

@@ -15,16 +15,9 @@ fn tries() -> World {
     let mut world = at_rest();
     world.cluster.spec.canary = Some(Canary { soak_seconds: 600 });
     world.command("image kvnode:2");
-    pass(&mut world, 20);
+    world.run(20);
     assert_eq!(images(&world), ["kvnode:test", "kvnode:test", "kvnode:test", "kvnode:2"]);
     world
-}
-
-fn pass(world: &mut World, times: u32) {
-    for _ in 0..times {
-        world.pass();
-        world.tick();
-    }
 }
 
 fn images(world: &World) -> Vec<&str> {
@@ -54,7 +47,7 @@ fn whatever_the_size_becomes_no_member_votes_with_an_image_that_is_only_tried() 
     for size in [1, 5] {
         let mut world = tries();
         world.command(&format!("scale {size}"));
-        pass(&mut world, 80);
+        world.run(80);
         assert_eq!(world.voters().len(), size);
         assert_eq!(images(&world), [vec!["kvnode:test"; size], vec!["kvnode:2"]].concat());
     }
@@ -64,7 +57,7 @@ fn whatever_the_size_becomes_no_member_votes_with_an_image_that_is_only_tried() 
 fn a_member_that_is_lost_meanwhile_is_replaced_all_the_same() {
     let mut world = tries();
     world.wipe(1);
-    pass(&mut world, 60);
+    world.run(60);
     assert_eq!((world.voters().len(), world.members.len()), (3, 4));
     assert_eq!(images(&world), ["kvnode:test", "kvnode:test", "kvnode:test", "kvnode:2"]);
 }
@@ -82,7 +75,7 @@ fn a_person_can_have_a_member_replaced_meanwhile() {
 fn a_trial_that_is_given_up_leaves_nothing_behind() {
     let mut world = tries();
     world.command("image kvnode:test");
-    pass(&mut world, 20);
+    world.run(20);
     assert_eq!((world.voters().len(), world.members.len(), world.volumes.len()), (3, 3, 3));
     assert!(world.quarantined.is_empty());
 }

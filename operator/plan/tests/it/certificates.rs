@@ -636,10 +636,7 @@ fn certificates_of_two_clusters_do_not_trust_each_other() {
 #[test]
 fn leftovers_of_a_former_cluster_are_said_before_certificates_are_issued() {
     let mut world = World::new(spec(1));
-    (0..20).for_each(|_| {
-        world.pass();
-        world.tick();
-    });
+    world.run(20);
     // The cluster is deleted and created again under the same name: volumes and record stay, the rest goes.
     world.set = None;
     world.pods.clear();

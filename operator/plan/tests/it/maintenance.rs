@@ -9,13 +9,6 @@ use crate::operations::{next, operation};
 use crate::updates::at_rest;
 use crate::world::World;
 
-fn pass(world: &mut World, times: u32) {
-    for _ in 0..times {
-        world.pass();
-        world.tick();
-    }
-}
-
 fn images(world: &World) -> Vec<&str> {
     world.pods.values().map(|pod| pod.image.as_str()).collect()
 }
@@ -33,16 +26,16 @@ fn a_pod_that_is_replaced_before_the_window_opens_is_made_as_it_was() {
     let mut world = at_rest();
     world.command("close-windows");
     world.command("image kvnode:2");
-    pass(&mut world, 5);
+    world.run(5);
     world.kill(1);
-    pass(&mut world, 15);
+    world.run(15);
     assert_eq!(images(&world), ["kvnode:test"; 3]);
     assert_eq!(condition(&world, ConditionType::Ready).1, "Healthy", "nothing is wrong or under way");
     let (status, reason, message) = condition(&world, ConditionType::UpdateAvailable);
     assert_eq!((status.as_str(), reason.as_str()), ("True", "WindowClosed"));
     assert!(message.contains("kvnode:2") && message.contains("2027-01-01T03:00:00Z"), "{message}");
     world.command("open-windows");
-    pass(&mut world, 60);
+    world.run(60);
     assert_eq!(images(&world), ["kvnode:2"; 3]);
 }
 
@@ -51,16 +44,16 @@ fn a_roll_that_is_not_done_when_the_window_closes_goes_on_in_the_next_one() {
     let mut world = at_rest();
     world.command("image kvnode:2");
     while !images(&world).contains(&"kvnode:2") {
-        pass(&mut world, 1);
+        world.run(1);
     }
     world.command("close-windows");
-    pass(&mut world, 20);
+    world.run(20);
     assert_eq!(images(&world), ["kvnode:test", "kvnode:test", "kvnode:2"]);
     assert_eq!(condition(&world, ConditionType::Ready).0, "True");
     assert_eq!(condition(&world, ConditionType::UpdateAvailable).1, "WindowClosed");
     assert_eq!(world.cluster.status.as_ref().unwrap().operation, None, "no alert is to tell of it");
     world.command("open-windows");
-    pass(&mut world, 60);
+    world.run(60);
     assert_eq!(images(&world), ["kvnode:2"; 3]);
 }
 
@@ -69,11 +62,11 @@ fn a_member_that_does_not_start_is_mended_at_any_time() {
     let mut world = at_rest();
     world.command("bad-image kvnode:bad");
     world.command("image kvnode:bad");
-    pass(&mut world, 20);
+    world.run(20);
     world.command("close-windows");
     for (image, expected) in [("kvnode:3", "kvnode:3"), ("kvnode:test", "kvnode:3")] {
         world.command(&format!("image {image}"));
-        pass(&mut world, 20);
+        world.run(20);
         assert_eq!(images(&world), ["kvnode:test", "kvnode:test", expected], "the spec asks for {image}");
     }
     assert_eq!(condition(&world, ConditionType::Degraded).0, "False");
@@ -115,15 +108,15 @@ fn a_restart_has_not_ended_while_members_wait_for_the_next_window() {
     let before = pods(&world);
     world.command(&format!("restart {value}"));
     while pods(&world) == before {
-        pass(&mut world, 1);
+        world.run(1);
     }
     world.command("close-windows");
-    pass(&mut world, 20);
+    world.run(20);
     let waits = next(&operation, &world);
     assert_eq!(told(&waits), (Some(OperationPhase::Running), "WindowClosed"));
     operation.status = Some(waits.status);
     world.command("open-windows");
-    pass(&mut world, 60);
+    world.run(60);
     assert_eq!(next(&operation, &world).status.phase, Some(OperationPhase::Succeeded));
     assert!(pods(&world).iter().all(|uid| !before.contains(uid)));
 }

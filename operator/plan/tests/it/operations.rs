@@ -14,10 +14,7 @@ use crate::world::{World, plan, spec};
 
 fn world() -> World {
     let mut world = World::new(spec(3));
-    (0..40).for_each(|_| {
-        world.pass();
-        world.tick();
-    });
+    world.run(40);
     world.pass();
     world
 }
@@ -365,10 +362,7 @@ fn dated(operation: &EtcdOperation, world: &World) -> OperationPlan {
 fn a_member_that_works_is_not_removed_while_another_one_restarts() {
     for size in [3, 5] {
         let mut world = World::new(spec(size));
-        for _ in 0..80 {
-            world.pass();
-            world.tick();
-        }
+        world.run(80);
         let (mut restart, mut repair) = (operation("Restart", &world), operation("ReplaceMember", &world));
         // The leader is the last to be restarted.
         repair.spec.member = plan(&world.observe()).report.status.leader;

@@ -12,21 +12,14 @@ use operator_plan::observed::MemberAnswer;
 use operator_plan::operation::OperationAction;
 
 use crate::operations::{next, next_of, operation};
-use crate::world::{Cut, UID, World, spec};
-
-fn run(world: &mut World, passes: u32) {
-    (0..passes).for_each(|_| {
-        world.pass();
-        world.tick();
-    });
-}
+use crate::world::{Cut, UID, World, plan, spec};
 
 /// A cluster at rest that then lost the nodes of these members, and has noticed.
 fn without(size: i32, lost: &[u32]) -> World {
     let mut world = World::new(spec(size));
-    run(&mut world, 80);
+    world.run(80);
     lost.iter().for_each(|ordinal| world.strand(*ordinal));
-    run(&mut world, 8);
+    world.run(8);
     assert!(!world.has_quorum());
     world
 }
@@ -49,7 +42,7 @@ fn a_cluster_goes_on_from_one_member_whenever_the_operator_dies() {
         assert!(world.quarantined.is_empty(), "the record comes first");
         world.cut = Some((writes, Cut::Dies));
         for _ in 0..150 {
-            run(&mut world, 1);
+            world.run(1);
             if outcome(&world).is_some() && world.voters().len() == 3 {
                 break;
             }
@@ -73,7 +66,7 @@ fn no_image_is_tried_before_another_member_is_back() {
     ["canary", "image kvnode:2"].iter().for_each(|line| world.command(line));
     world.recover(None);
     for _ in 0..150 {
-        run(&mut world, 1);
+        world.run(1);
         if outcome(&world).is_some() {
             break;
         }
@@ -100,7 +93,7 @@ fn nothing_is_touched_before_the_very_evidence_is_confirmed() {
     assert_eq!(next(&operation, &world).action, None);
     operation.spec.survivor = None;
     world.strand(1);
-    run(&mut world, 8);
+    world.run(8);
     let later = next(&operation, &world);
     assert_eq!(later.action, None);
     assert_ne!(later.status.evidence.unwrap().token, evidence.token);
@@ -182,7 +175,7 @@ fn a_member_that_was_left_behind_joins_anew() {
     let mut world = without(5, &[2, 3, 4]);
     let before = ids(&world);
     world.recover(Some(1));
-    run(&mut world, 250);
+    world.run(250);
     assert_eq!((world.voters().len(), world.has_quorum()), (5, true));
     assert_eq!(ids(&world).intersection(&before).count(), 1, "what core-0 had beside core-1 is given up");
     assert_eq!(world.quarantined.len(), 4, "no volume is deleted");
@@ -196,7 +189,7 @@ fn a_member_that_joined_while_the_chosen_one_lagged_does_not_end_it() {
     data.voters.retain(|id| *id != newest);
     data.known.remove(&newest);
     world.recover(Some(1));
-    run(&mut world, 250);
+    world.run(250);
     assert_eq!((world.voters().len(), world.has_quorum()), (5, true));
 }
 
@@ -206,14 +199,14 @@ fn a_member_that_went_on_alone_starts_again_while_the_first_of_the_others_joins(
     let mut world = without(3, &[0, 2]);
     world.recover(None);
     for _ in 0..60 {
-        run(&mut world, 1);
+        world.run(1);
         if world.members.iter().any(|member| member.is_learner) {
             break;
         }
     }
     world.strand(2);
     world.restart_process(1);
-    run(&mut world, 20);
+    world.run(20);
     assert!(world.has_quorum());
     assert_eq!((world.voters().len(), outcome(&world)), (2, Some(RecoveryOutcome::Alone)));
 }
@@ -224,7 +217,7 @@ fn an_old_copy_of_the_disk_does_not_go_on_in_place_of_what_was_confirmed() {
     world.recover(None);
     // It is of the time when the cluster had one member.
     world.set_back(0);
-    run(&mut world, 40);
+    world.run(40);
     assert!(!world.has_quorum());
     assert!(world.quarantined.is_empty(), "all that is left is still there");
 }
@@ -234,22 +227,22 @@ fn another_member_can_be_chosen_if_the_first_is_lost_as_well() {
     let mut world = without(5, &[2, 3, 4]);
     world.recover(Some(0));
     world.strand(0);
-    run(&mut world, 8);
+    world.run(8);
     world.recover(Some(1));
-    run(&mut world, 250);
+    world.run(250);
     assert_eq!((world.voters().len(), world.has_quorum()), (5, true));
 }
 
 #[test]
 fn one_volume_that_a_deleted_cluster_left_is_enough_to_go_on_from() {
     let mut world = World::new(spec(3));
-    run(&mut world, 80);
+    world.run(80);
     world.make_again(UID);
     world.identity = None;
     [1, 2].iter().for_each(|ordinal| world.strand(*ordinal));
-    run(&mut world, 20);
+    world.run(20);
     world.recover(None);
-    run(&mut world, 200);
+    world.run(200);
     assert_eq!((world.voters().len(), world.has_quorum()), (3, true));
 }
 
@@ -270,14 +263,14 @@ fn a_recovery_that_is_on_record_is_not_given_up() {
 #[test]
 fn members_that_come_back_in_time_end_the_recovery() {
     let mut world = World::new(spec(3));
-    run(&mut world, 80);
+    world.run(80);
     let before = ids(&world);
     world.partitioned.extend([1, 2]);
-    run(&mut world, 8);
+    world.run(8);
     world.recover(None);
     world.partitioned.clear();
     world.tick();
-    run(&mut world, 40);
+    world.run(40);
     assert_eq!(outcome(&world), Some(RecoveryOutcome::QuorumReturned));
     assert_eq!((ids(&world), world.quarantined.len()), (before, 0), "nothing was given up");
 }
@@ -288,12 +281,12 @@ fn a_member_that_went_on_alone_starts_again_without_the_others() {
     let mut world = without(3, &[0, 2]);
     world.command("refuse-pods the quota is used up");
     world.recover(None);
-    run(&mut world, 40);
+    world.run(40);
     assert!(world.has_quorum());
     world.restart_process(1);
-    run(&mut world, 20);
+    world.run(20);
     assert!(world.has_quorum(), "it serves, although two siblings are silent");
     world.command("admit-pods");
-    run(&mut world, 100);
+    world.run(100);
     assert_eq!(world.voters().len(), 3);
 }

@@ -171,10 +171,7 @@ fn client_service_that_is_reached_from_outside() {
 #[test]
 fn the_same_observation_gives_the_same_objects() {
     let mut world = World::new(spec(3));
-    (0..40).for_each(|_| {
-        world.pass();
-        world.tick();
-    });
+    world.run(40);
     let text = || format!("{:?}", plan(&world.observe()));
     assert_eq!(text(), text());
 }

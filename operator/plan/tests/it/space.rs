@@ -15,18 +15,11 @@ use crate::world::{World, plan, settings, spec};
 const CHANGES: [&str; 8] =
     ["scale 5", "scale 1", "image kvnode:2", "restart a", "kill 0", "wipe 1", "lose-claim 2", "grow 16Gi"];
 
-fn run(world: &mut World, passes: u32) {
-    (0..passes).for_each(|_| {
-        world.pass();
-        world.tick();
-    });
-}
-
 /// A cluster at rest to which these lines happened some passes ago.
 fn after(lines: &[&str]) -> World {
     let mut world = at_rest();
     lines.iter().for_each(|line| world.command(line));
-    run(&mut world, 10);
+    world.run(10);
     world
 }
 
@@ -46,9 +39,9 @@ fn volumes_and_the_quota_get_room_in_the_middle_of_any_change() {
             for shortage in shortages {
                 let mut world = rested.clone();
                 world.command(change);
-                run(&mut world, passes);
+                world.run(passes);
                 shortage.iter().for_each(|line| world.command(line));
-                run(&mut world, 120);
+                world.run(120);
                 let told = plan(&world.observe()).report.status;
                 let case = format!("{shortage:?} {passes} passes after {change}");
                 assert_eq!(told.summary.as_deref(), Some("Healthy"), "{case}: {:?}", told.conditions);
@@ -74,9 +67,9 @@ fn what_the_spec_says_of_room_can_be_taken_back() {
         let start = (world.cluster.status.clone(), world.writes);
         let before = std::mem::take(&mut world.cluster.spec.storage);
         world.cluster.spec.storage = serde_json::from_value(storage.clone()).unwrap();
-        run(&mut world, 5);
+        world.run(5);
         world.cluster.spec.storage = before;
-        run(&mut world, 5);
+        world.run(5);
         assert_eq!((world.cluster.status, world.writes), start, "{storage}");
     }
 }
@@ -113,10 +106,10 @@ fn a_disk_that_is_shared_with_others_makes_no_volume_grow() {
 fn the_first_volume_gets_room_before_there_is_a_cluster() {
     let mut world = World::new(spec(1));
     world.command("fill 0");
-    run(&mut world, 20);
+    world.run(20);
     assert_eq!(world.creations, 0, "there is no room for a log");
     world.command("grow 16Gi");
-    run(&mut world, 20);
+    world.run(20);
     assert_eq!(world.creations, 1);
 }
 
@@ -128,7 +121,7 @@ fn volumes_that_cannot_grow_by_themselves_break_nothing() {
     assert_eq!(told(&fixed).reason, "DiskLow");
     let mut taken_back = after(&["auto-grow 2000Gi", "growth-fails", "grow 800Gi"]);
     taken_back.command("grow 8Gi");
-    run(&mut taken_back, 1);
+    taken_back.run(1);
     for world in [fixed, taken_back] {
         let status = world.cluster.status.unwrap();
         assert_eq!(status.summary.as_deref(), Some("Healthy"), "{:?}", status.conditions);
@@ -141,7 +134,7 @@ fn a_full_quota_is_not_taken_for_room_while_no_member_answers() {
     let full = told(&world);
     assert_eq!(full.reason, "QuotaFull");
     world.command("blind");
-    run(&mut world, 3);
+    world.run(3);
     assert_eq!(told(&world), full);
 }
 
@@ -152,7 +145,7 @@ fn that_one_thing_was_low_lowers_the_bar_for_no_other() {
     world.command("use-memory 10");
     // A little more than three quarters.
     world.command("use-volumes 6");
-    run(&mut world, 1);
+    world.run(1);
     assert_eq!(told(&world).reason, "EnoughSpace");
 }
 

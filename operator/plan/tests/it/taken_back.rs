@@ -171,10 +171,7 @@ fn a_cluster_is_as_before_once_its_spec_is() {
                 if pods == Pods::AreRefused {
                     world.command("refuse-pods exceeded quota");
                 }
-                for _ in 0..40 {
-                    world.pass();
-                    world.tick();
-                }
+                world.run(40);
             }
             world.command("admit-pods");
             change(&mut world, rested.cluster.spec.clone());

@@ -13,10 +13,7 @@ use crate::world::{World, plan, settings, spec};
 /// A cluster at rest.
 pub fn at_rest() -> World {
     let mut world = World::new(spec(3));
-    for _ in 0..60 {
-        world.pass();
-        world.tick();
-    }
+    world.run(60);
     assert_eq!(plan(&world.observe()).action, None);
     world
 }

@@ -9,17 +9,10 @@ use operator_plan::observed::VolumeView;
 
 use crate::world::{UID, World, plan, spec};
 
-fn run(world: &mut World, passes: u32) {
-    (0..passes).for_each(|_| {
-        world.pass();
-        world.tick();
-    });
-}
-
 fn formed(policy: DeletionPolicy) -> World {
     let mut world = World::new(spec(3));
     world.cluster.spec.deletion_policy = policy;
-    run(&mut world, 60);
+    world.run(60);
     assert_eq!(world.members.len(), 3);
     world
 }
@@ -39,7 +32,7 @@ fn a_deleted_stateful_set_costs_no_data_whatever_the_policy() {
         let before = claims(&world);
         world.delete_set();
         (0..3).for_each(|ordinal| world.kill(ordinal));
-        run(&mut world, 30);
+        world.run(30);
         assert_eq!(claims(&world), before, "{policy:?}");
         assert!(world.has_quorum(), "{policy:?}");
     }
@@ -55,7 +48,7 @@ fn claims_go_with_the_cluster_if_the_policy_says_so() {
 fn claims_of_removed_members_go_with_the_cluster() {
     let mut world = formed(DeletionPolicy::Delete);
     world.scale(1);
-    run(&mut world, 40);
+    world.run(40);
     assert_eq!((world.members.len(), world.volumes.len()), (1, 3));
     assert_eq!(left_behind(world), 0);
 }
@@ -91,7 +84,7 @@ fn a_generation_that_an_invalid_spec_keeps_from_taking_effect_is_not_observed() 
     let template = serde_json::json!({"spec": {"tolerations": "all"}});
     world.cluster.spec.job_template = Some(serde_json::from_value(template).unwrap());
     world.deletion_policy(DeletionPolicy::Retain);
-    run(&mut world, 3);
+    world.run(3);
     assert_ne!(world.cluster.status.unwrap().observed_generation, world.cluster.metadata.generation);
 }
 
@@ -117,7 +110,7 @@ fn claims_are_not_given_away_on_a_users_word() {
     world.volumes.values_mut().for_each(|volume| volume.owned = false);
     world.make_again("11111111-2222-3333-4444-555555555555");
     world.identity = None;
-    run(&mut world, 20);
+    world.run(20);
     assert_eq!(world.identity, None, "no member has proved that the volumes are of that cluster");
     // As real members do where the volume is of another cluster.
     let mut seen = world.observe();

@@ -506,6 +506,14 @@ impl World {
         self.replicate();
     }
 
+    /// The operator makes so many passes, and time passes after each.
+    pub fn run(&mut self, passes: u32) {
+        for _ in 0..passes {
+            self.pass();
+            self.tick();
+        }
+    }
+
     /// Time in which nothing happens.
     pub fn wait(&mut self, seconds: i64) {
         self.now = self.now.checked_add(SignedDuration::from_secs(seconds)).unwrap();
