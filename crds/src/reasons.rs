@@ -72,7 +72,7 @@ reasons! {
     // Fencing.
     Fencing: "A member that spec.fencedMembers names is being stopped." => "Wait. If the cluster is paused, end the pause.",
     Fenced: "A member does not run, as spec.fencedMembers asks. It keeps its volume and stays on the member list." => "Take its name out of spec.fencedMembers to start it again.",
-    FenceRefused: "A member that spec.fencedMembers names is not stopped, since that could cost quorum." => "Bring back the members that the message names, or take the name out of spec.fencedMembers.",
+    FenceRefused: "A member that spec.fencedMembers names is not stopped, since that could cost quorum or an alarm for corruption stands." => "Bring back the members that the message names, wait for the end of the alarm, or take the name out of spec.fencedMembers.",
     Unfenced: "A fence has ended, and its member may run again." => "Nothing.",
 
     // What a cluster waits for.

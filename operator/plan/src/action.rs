@@ -181,8 +181,8 @@ impl Action {
         matches!(self, Self::ExpandVolume { .. })
     }
 
-    /// True if it waits until the cluster's objects are as the plan wants them. A pod that only the fence of another member holds up
-    /// would have started whatever became of them.
+    /// True if it waits until the cluster's objects are as the plan wants them. Opening a gate does not wait, since Kubernetes would
+    /// start a pod without a gate at once.
     pub fn needs_objects(&self) -> bool {
         !matches!(self, Self::OpenGates { .. })
     }

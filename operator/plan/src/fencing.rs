@@ -89,7 +89,7 @@ fn refusal(facts: &Facts<'_>) -> Option<String> {
     let Some(view) = facts.view().filter(|_| recovery::open(facts).is_none()) else {
         return Some("no member is stopped before a quorum answers".to_owned());
     };
-    // Pods turn unready only some seconds after the alarm. A fenced member is not replaced, so its alarm would stand for ever.
+    // Pods turn unready only some seconds after the alarm. A member whose fence holds is not replaced, so its alarm would stay.
     if !facts.observed.corrupt.is_empty() {
         return Some("an alarm for corruption keeps the members from serving".to_owned());
     }
