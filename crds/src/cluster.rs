@@ -244,7 +244,6 @@ pub struct EtcdClusterSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
-    validation = Rule::new("has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)").message("storageClassName cannot be changed: volumes do not move; restore a backup into another EtcdCluster instead"),
     validation = Rule::new("!has(self.autoGrow) || quantity(self.autoGrow.maximum).compareTo(quantity(self.size)) >= 0").message("autoGrow.maximum must not be below size: raise it, or leave autoGrow out")
 )]
 pub struct Storage {
@@ -260,7 +259,8 @@ pub struct Storage {
         validation = Rule::new("isQuantity(self) && quantity(self).compareTo(quantity('1Gi')) >= 0").message("must be a quantity of at least 1Gi, for example 8Gi")
     )]
     pub size: String,
-    /// Storage class of the volumes. Default: the Kubernetes cluster's default class.
+    /// Storage class of the volumes. If you name another one, the members are replaced one at a time by members with volumes of
+    /// that class; a single member stays. Default: the Kubernetes cluster's default class, for volumes that are still to be made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,

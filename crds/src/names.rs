@@ -30,6 +30,9 @@ pub const TEMPLATE_HASH_ANNOTATION: &str = "kvnode.io/template-hash";
 /// Annotation on a StatefulSet: the pod template as it was rendered, kept when a newer operator would make another one. The
 /// members' Service has a copy, in case the StatefulSet is deleted.
 pub const TEMPLATE_ANNOTATION: &str = "kvnode.io/template";
+/// Annotation on a StatefulSet: the storage class that it was made for, or nothing for the default one. A webhook may have put
+/// another class into its template.
+pub const STORAGE_CLASS_ANNOTATION: &str = "kvnode.io/storage-class";
 /// Annotation on a StatefulSet whose members were put to sleep: how many pods it runs when they are awake. It is there until
 /// they are back.
 pub const HIBERNATED_ANNOTATION: &str = "kvnode.io/hibernated";

@@ -26,6 +26,8 @@ pub enum OperationType {
     Replace,
     /// Pods are being restarted one at a time because their template changed.
     Roll,
+    /// Members are being replaced one at a time by members with volumes of another storage class.
+    MoveVolumes,
     /// All pods are being stopped, and their volumes kept.
     Hibernate,
     /// All pods are being started again.
@@ -38,13 +40,14 @@ pub enum OperationType {
 
 impl OperationType {
     /// Every type.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Bootstrap,
         Self::Restore,
         Self::ScaleUp,
         Self::ScaleDown,
         Self::Replace,
         Self::Roll,
+        Self::MoveVolumes,
         Self::Hibernate,
         Self::Wake,
         Self::RecoverQuorum,
@@ -60,6 +63,7 @@ impl OperationType {
             Self::ScaleDown => "ScaleDown",
             Self::Replace => "Replace",
             Self::Roll => "Roll",
+            Self::MoveVolumes => "MoveVolumes",
             Self::Hibernate => "Hibernate",
             Self::Wake => "Wake",
             Self::RecoverQuorum => "RecoverQuorum",

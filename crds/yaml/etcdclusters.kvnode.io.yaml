@@ -2523,17 +2523,15 @@ spec:
                     - message: must be a quantity of at least 1Gi, for example 8Gi
                       rule: isQuantity(self) && quantity(self).compareTo(quantity('1Gi')) >= 0
                   storageClassName:
-                    description: "Storage class of the volumes. Default: the Kubernetes cluster's default class."
+                    description: |-
+                      Storage class of the volumes. If you name another one, the members are replaced one at a time by members with volumes of
+                      that class; a single member stays. Default: the Kubernetes cluster's default class, for volumes that are still to be made.
                     maxLength: 253
                     minLength: 1
                     nullable: true
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: "storageClassName cannot be changed: volumes do not move; restore a backup into another EtcdCluster instead"
-                  rule: >-
-                    has(self.storageClassName) == has(oldSelf.storageClassName) &&
-                    (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
                 - message: "autoGrow.maximum must not be below size: raise it, or leave autoGrow out"
                   rule: "!has(self.autoGrow) || quantity(self.autoGrow.maximum).compareTo(quantity(self.size)) >= 0"
               tls:
@@ -2904,6 +2902,7 @@ spec:
                       ScaleDown: Members are being removed.
                       Replace: A broken member is being replaced under the same ordinal.
                       Roll: Pods are being restarted one at a time because their template changed.
+                      MoveVolumes: Members are being replaced one at a time by members with volumes of another storage class.
                       Hibernate: All pods are being stopped, and their volumes kept.
                       Wake: All pods are being started again.
                       RecoverQuorum: One member goes on alone with its data, since the quorum is lost for good.
@@ -2915,6 +2914,7 @@ spec:
                     - ScaleDown
                     - Replace
                     - Roll
+                    - MoveVolumes
                     - Hibernate
                     - Wake
                     - RecoverQuorum

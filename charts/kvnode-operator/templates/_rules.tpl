@@ -33,11 +33,11 @@ test compares the rules with operator/src/controller/rights.rs, another one writ
 - apiGroups: [kvnode.io]
   resources: [etcdclusters/finalizers, etcdbackups/finalizers]
   verbs: [update]
-# StatefulSets run the members. They are watched (list, watch), read again before an action (get), and made as they should be
-# (create, patch).
+# StatefulSets run the members. They are watched (list, watch), read again before an action (get), made as they should be
+# (create, patch), and made anew for another storage class (delete).
 - apiGroups: [apps]
   resources: [statefulsets]
-  verbs: [get, list, watch, create, patch]
+  verbs: [get, list, watch, create, patch, delete]
 # These lead to the members or protect them. They are watched (list, watch), read before another owner's could be written over
 # (get), made as they should be (create, patch), and deleted when a cluster wants them no more (delete).
 - apiGroups: [""]

@@ -75,7 +75,7 @@ fn only_a_minority_of_a_clusters_own_members_is_fenced() {
 }
 
 #[test]
-fn a_storage_size_can_be_taken_back_and_its_class_stays() {
+fn a_storage_size_and_its_class_can_be_taken_back() {
     let size = |size: &str| cluster(json!({"storage": {"size": size}}));
     accepts("EtcdCluster", size("16Gi"), Some(size("8Gi")));
     accepts("EtcdCluster", size("8192Mi"), Some(size("8Gi")));
@@ -83,10 +83,8 @@ fn a_storage_size_can_be_taken_back_and_its_class_stays() {
     accepts("EtcdCluster", size("4Gi"), Some(size("8Gi")));
     refuses("EtcdCluster", size("512Mi"), None, "at least 1Gi");
     let class = |class: &str| cluster(json!({"storage": {"size": "8Gi", "storageClassName": class}}));
-    accepts("EtcdCluster", class("fast"), Some(class("fast")));
-    refuses("EtcdCluster", class("slow"), Some(class("fast")), "storageClassName cannot be changed");
-    refuses("EtcdCluster", class("slow"), Some(size("8Gi")), "storageClassName cannot be changed");
-    refuses("EtcdCluster", size("8Gi"), Some(class("fast")), "storageClassName cannot be changed");
+    accepts("EtcdCluster", class("slow"), Some(class("fast")));
+    accepts("EtcdCluster", size("8Gi"), Some(class("fast")));
 }
 
 #[test]

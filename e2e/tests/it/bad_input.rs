@@ -33,11 +33,6 @@ fn what_can_never_work_is_refused_at_admission() {
         // A size can be taken back: the class may refuse it. Volumes themselves never shrink.
         scenario.apply(&sized("2Gi")).await?;
         scenario.apply(&sized("1Gi")).await?;
-
-        let class = ["storage:", "  size: 1Gi", "  storageClassName: other"];
-        let refusal =
-            scenario.refused(&manifests::with_spec(&manifests::cluster("sized", 1), &class)).await?;
-        ensure!(refusal.contains("storageClassName"), "the storage class was refused with: {refusal}");
         Ok(())
     });
 }

@@ -105,6 +105,9 @@ pub enum Action {
     },
     /// Raise a claim's request.
     ExpandVolume { claim: ClaimRef, size: String },
+    /// Delete the StatefulSet and leave its pods (UID precondition). The next one is made for the storage class of the spec, and takes
+    /// them up.
+    ReplaceStatefulSet { name: String, uid: String },
     /// Note on the StatefulSet that its members are to sleep. From then on it is told to run no pod.
     Hibernate {
         /// Pods that it runs when they are awake.
@@ -151,6 +154,8 @@ pub enum RemovalReason {
     NeverJoined,
     /// An `EtcdOperation` replaces it.
     Asked,
+    /// Its volume is of another storage class than the spec names; the ordinal rejoins as a new member.
+    StorageClass,
     /// An image was tried on it, and it is not needed any more.
     Tried,
     /// It was there before, and the cluster goes on without it.
@@ -168,6 +173,7 @@ impl fmt::Display for RemovalReason {
             Self::Corrupt => "its data differs from the other members'",
             Self::NeverJoined => "its pod never got to join",
             Self::Asked => "an EtcdOperation replaces it",
+            Self::StorageClass => "its volume is of another storage class than the spec names",
             Self::Tried => "it only tried an image",
             Self::Former => "the members of this EtcdCluster take its place",
             Self::Leaves => "this EtcdCluster is being deleted, and the former members go on",
@@ -229,6 +235,7 @@ impl Action {
             | Self::DisarmCorrupt { .. }
             | Self::DisarmNoSpace { .. }
             | Self::Downgrade { .. }
+            | Self::ReplaceStatefulSet { .. }
             | Self::Hibernate { .. }
             | Self::EndHibernation
             | Self::EnableAuthentication
@@ -283,6 +290,7 @@ impl Action {
             Self::ExpandVolume { claim, .. } => {
                 (Reason::ExpandingVolumes, "ExpandVolume", Related::claim(&claim.name))
             }
+            Self::ReplaceStatefulSet { .. } => (Reason::MovingVolumes, "ReplaceStatefulSet", None),
             Self::Hibernate { .. } => (Reason::Hibernating, "Hibernate", None),
             Self::EndHibernation => (Reason::Awake, "Wake", None),
             Self::EnableAuthentication => (Reason::AuthenticationEnabled, "EnableAuthentication", None),
@@ -395,6 +403,9 @@ impl fmt::Display for Action {
             }
             Self::ExpandVolume { claim, size } => {
                 write!(f, "grow volume claim {} to {size}", claim.name)
+            }
+            Self::ReplaceStatefulSet { name, .. } => {
+                write!(f, "make StatefulSet {name} anew for another storage class; its pods run on")
             }
             Self::Hibernate { .. } => f.write_str("put the members to sleep"),
             Self::EndHibernation => f.write_str("end the hibernation"),

@@ -22,6 +22,7 @@ use crate::hold::{self, Hold};
 use crate::ids::{ClusterId, Ordinal};
 use crate::limits;
 use crate::membership;
+use crate::migration;
 use crate::observed::{ClusterView, Member, Observed, PodView, quorum};
 use crate::pki::{CertificatesPlan, plan_certificates};
 use crate::plan::{Objects, Plan};
@@ -147,8 +148,13 @@ fn awake_step(
         (Step::Act(action), Stage::Formed { .. } | Stage::Restoring { .. } | Stage::Seeding) => {
             return Step::Act(action);
         }
-        (_, Stage::Formed { cluster_id }) => formed(facts, *cluster_id, hash),
-        (_, Stage::Blocked | Stage::New | Stage::Restoring { .. } | Stage::Seeding) => begin,
+        // Without certificates no StatefulSet is made, so the one that there is has to stay.
+        (_, Stage::Formed { cluster_id }) => formed(facts, *cluster_id, hash)
+            .or_act(|| if certificates.usable() { migration::replace_set(facts) } else { Step::Rest }),
+        (_, Stage::Restoring { .. } | Stage::Seeding) => {
+            migration::stuck_seed(facts).map_or(begin, Step::Wait)
+        }
+        (_, Stage::Blocked | Stage::New) => begin,
     };
     let step = step.or_act(|| rollout::restart_stuck(facts, hash)).or_act(|| match stage {
         // A spec that lets the first member run and not lead is corrected as later ones are.
@@ -217,6 +223,7 @@ fn at_rest(facts: &Facts<'_>, view: &ClusterView<'_>, hash: &str) -> Step {
     rollout::restart_next(facts, view, hash)
         .or_else(|| downgrade::step(facts))
         .or_else(|| not_well(facts, view).map_or(Step::Rest, Step::Wait))
+        .or_else(|| migration::step(facts, view))
         .or_else(|| volumes::growing(facts).map_or(Step::Rest, Step::Wait))
         .or_else(|| quota::step(facts))
         .or_else(|| authentication::step(facts))
@@ -239,6 +246,10 @@ fn not_well(facts: &Facts<'_>, view: &ClusterView<'_>) -> Option<Waiting> {
 /// who cannot see.
 fn without_list(facts: &Facts<'_>, error: &str, hash: &str) -> Step {
     if let Some(ready) = facts.unseen_quorum() {
+        if facts.orphans().next().is_some() {
+            let orphans = || Waiting::Orphans { set: facts.names().stateful_set() };
+            return Step::Wait(facts.storage_class_missing().unwrap_or_else(orphans));
+        }
         let ready = ready.into_iter().map(str::to_owned).collect();
         return Step::Wait(Waiting::Unseen { ready, error: error.to_owned() });
     }
@@ -306,7 +317,8 @@ fn objects(
             // `validate` has refused the only thing that it could fail on.
             let from =
                 job.as_ref().and_then(|from| restore_job(cluster, &facts.observed.settings, from).ok());
-            (Some(seed_claim(cluster)), from, false)
+            // A claim keeps its class, so a name that is still to be corrected must not reach it.
+            (facts.storage_class_missing().is_none().then(|| seed_claim(cluster)), from, false)
         }
         Stage::Seeding | Stage::Formed { .. } => (None, None, usable),
     };

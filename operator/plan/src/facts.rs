@@ -92,6 +92,11 @@ impl<'a> Facts<'a> {
         self.observed.pods.iter().filter(move |pod| set.is_some() && pod.owner_uid.as_deref() == set)
     }
 
+    /// The pods that a deleted StatefulSet has left. They are not asked until the next one has taken them up.
+    pub fn orphans(&self) -> impl Iterator<Item = &'a PodView> + use<'a> {
+        self.observed.pods.iter().filter(|pod| pod.owner_uid.is_none())
+    }
+
     /// The state of the node that the pod of an ordinal runs on.
     pub fn node(&self, ordinal: Ordinal) -> NodeState {
         self.observed.nodes.get(&ordinal).copied().unwrap_or_default()
@@ -272,13 +277,13 @@ impl<'a> Facts<'a> {
     /// Pods that Kubernetes takes for ready and the operator cannot reach, if they may be the quorum that it does not
     /// see. A kubelet asks its pod for a linearizable read, so it is another witness of quorum than the operator.
     pub fn unseen_quorum(&self) -> Option<Vec<&'a str>> {
-        let unseen: Vec<&str> = self
-            .pods()
+        let pods = || self.pods().chain(self.orphans());
+        let unseen: Vec<&str> = pods()
             .filter(|pod| !pod.terminating && pod.container == ContainerState::Ready)
             .filter(|pod| self.answer(pod.ordinal).is_none())
             .map(|pod| pod.reference.name.as_str())
             .collect();
-        let members = self.pods().count();
+        let members = pods().count();
         (members > 0 && unseen.len() >= quorum(members)).then_some(unseen)
     }
 

@@ -29,6 +29,7 @@ pub mod ids;
 pub mod limits;
 pub mod maintenance;
 mod membership;
+mod migration;
 pub mod observed;
 pub mod operation;
 pub mod pki;

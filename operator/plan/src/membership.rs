@@ -22,6 +22,7 @@ use crate::formation;
 use crate::hibernation;
 use crate::ids::Ordinal;
 use crate::limits;
+use crate::migration;
 use crate::observed::{
     ClusterView, Member, PodPhase, PodTrouble, PodView, ServingMember, VolumePhase, VolumeView,
 };
@@ -215,16 +216,18 @@ pub(crate) fn set_aside(facts: &Facts<'_>, volume: &VolumeView, end: PodEnd) -> 
 }
 
 /// What is on the volume of an ordinal without a member is of no use to the cluster: its process says so, or it serves a
-/// member that a quorum of the voters does not know, or nothing runs there since the volume or the node is gone.
+/// member that a quorum of the voters does not know, or nothing runs there since the volume or the node is gone. A volume of a
+/// former storage class gets no member any more.
 fn is_of_no_member(facts: &Facts<'_>, view: &ClusterView<'_>, volume: &VolumeView) -> bool {
     let ordinal = volume.ordinal;
     let serves_none = facts.serving(ordinal).is_some_and(|serving| !view.has(serving.member_id));
     let founded = matches!(facts.reported(ordinal), Some((_, MemberState::Founded { .. })));
+    let is_left_behind = facts.serving(ordinal).is_none() && migration::is_of_former_class(facts, volume);
     facts.exit(ordinal).is_some()
         || founded
         || is_unbound(facts, ordinal)
         || (facts.is_gone(ordinal) && !never_had_a_node(facts, volume))
-        || (serves_none && facts.quorum_agrees_on(view))
+        || ((serves_none || is_left_behind) && facts.quorum_agrees_on(view))
 }
 
 /// True if no node has taken the pod since its claim was made. The next claim would fare no better, and each one leaves a volume.
@@ -471,10 +474,13 @@ pub fn wanted_pods(facts: &Facts<'_>) -> u32 {
 }
 
 /// Pods that may be members' while the members cannot be listed. Nothing shrinks then: each may be needed to get quorum back. A
-/// set that is made anew runs a pod for every volume there is, and shrinks once there is a list.
+/// set that is made anew runs as many as the ready pods of the former one were told. Without such a pod it runs one for every volume
+/// there is, and shrinks once there is a list.
 fn unlisted_pods(facts: &Facts<'_>) -> Option<u32> {
     let set = facts.observed.stateful_set.as_ref().map(|set| set.replicas);
-    set.or_else(|| facts.observed.volumes.iter().map(|volume| volume.ordinal.0 + 1).max())
+    let told =
+        || facts.orphans().filter(|pod| pod.ready && !pod.terminating).filter_map(|pod| pod.members).max();
+    set.or_else(told).or_else(|| facts.observed.volumes.iter().map(|volume| volume.ordinal.0 + 1).max())
 }
 
 /// Claims at ordinals the StatefulSet is about to grow over, except those of members: a user may have scaled the

@@ -45,6 +45,8 @@ pub enum Waiting {
     },
     /// The StatefulSet still makes pods from the former template.
     Template { set: String },
+    /// The StatefulSet was deleted, and the next one has not taken up its pods yet.
+    Orphans { set: String },
     /// A pod has its ticket, or its data, and does not answer yet.
     MemberStarting { member: String, error: Option<String> },
     /// A voter takes part and has not caught up.
@@ -125,6 +127,7 @@ impl Waiting {
             Self::PodMissing { .. }
             | Self::PodPending { .. }
             | Self::PodNotReady { .. }
+            | Self::Orphans { .. }
             | Self::Template { .. } => Reason::WaitingForPod,
             Self::PodRefused { .. } => Reason::PodRefused,
             Self::Unschedulable { .. } => Reason::PodUnschedulable,
@@ -186,6 +189,7 @@ impl Waiting {
             | Self::VolumePending { .. }
             | Self::Terminating { .. }
             | Self::Template { .. }
+            | Self::Orphans { .. }
             | Self::MemberStarting { .. }
             | Self::Asking { .. }
             | Self::MemberBehind { .. }
@@ -305,15 +309,15 @@ impl fmt::Display for Waiting {
                 write!(f, "{pod} fails: {message}; see kubectl logs {pod} --previous")
             }
             Self::StorageClass { name: Some(name) } => {
-                write!(f, "storage class {name} does not exist; create it or delete the cluster")
+                write!(f, "storage class {name} does not exist; create it, or correct spec.storage.storageClassName")
             }
             Self::StorageClass { name: None } => f.write_str(
-                "there is no default storage class; mark one as default, or create the cluster anew with \
-                 spec.storage.storageClassName",
+                "there is no default storage class; mark one as default, or set spec.storage.storageClassName",
             ),
             Self::VolumePending { claim } => write!(f, "waiting for volume claim {claim} to be bound"),
             Self::Terminating { object } => write!(f, "waiting for {object} to be gone"),
             Self::Template { set } => write!(f, "waiting for StatefulSet {set} to take the new pod template"),
+            Self::Orphans { set } => write!(f, "waiting for StatefulSet {set} to take up the pods that run"),
             Self::MemberStarting { .. }
             | Self::Asking { .. }
             | Self::UnknownContract { .. }

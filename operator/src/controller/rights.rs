@@ -73,7 +73,7 @@ rights! { in_namespaces:
     EtcdBackupSchedule: Watch Status;
     EtcdOperation: Watch Delete Status;
     EtcdUser: Get Watch Create Patch Status;
-    StatefulSet: Get Watch Apply Patch;
+    StatefulSet: Get Watch Apply Patch Delete;
     Service: Get Watch Apply Delete;
     PodDisruptionBudget: Get Watch Apply Delete;
     NetworkPolicy: Get Watch Apply Delete;

@@ -253,6 +253,11 @@ impl Writer {
         self.delete_as::<K>(seen, DeleteParams::background().grace_period(0)).await
     }
 
+    /// As [`Self::delete`], and what the object owns stays.
+    pub async fn delete_alone<K: Object + Delete>(&self, seen: &Seen) -> Result<(), KubernetesError> {
+        self.delete_as::<K>(seen, DeleteParams::orphan()).await
+    }
+
     async fn delete_as<K: Object + Delete>(
         &self,
         seen: &Seen,

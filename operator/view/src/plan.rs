@@ -119,6 +119,7 @@ impl Plan {
             | OperationType::ScaleUp
             | OperationType::ScaleDown
             | OperationType::Replace
+            | OperationType::MoveVolumes
             | OperationType::RecoverQuorum => membership(cluster, &status, now),
         };
         Self {

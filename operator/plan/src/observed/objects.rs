@@ -46,10 +46,15 @@ pub struct StatefulSetView {
     pub uid: String,
     /// UID of its controller.
     pub owner_uid: Option<String>,
+    pub created_at: Option<Timestamp>,
     /// Pods it is told to run.
     pub replicas: u32,
     /// Size in its volume claim template, which Kubernetes never lets change.
     pub template_storage: Option<String>,
+    /// Storage class in that template.
+    pub template_class: Option<String>,
+    /// Storage class that the spec named when the set was made.
+    pub made_for_class: Option<String>,
     /// Labels in that template.
     pub template_labels: Option<BTreeMap<String, String>>,
     /// Hash annotation of its pod template.
@@ -74,11 +79,16 @@ impl StatefulSetView {
             .and_then(|s| s.resources.as_ref())
             .and_then(|r| r.requests.as_ref());
         let annotation = |key: &str| set.metadata.annotations.as_ref().and_then(|a| a.get(key));
+        let template_class = claim.and_then(|c| c.spec.as_ref()?.storage_class_name.clone());
+        let made_for_class = annotation(names::STORAGE_CLASS_ANNOTATION).or(template_class.as_ref());
         let pod_annotations =
             spec.map(|s| &s.template).and_then(|t| t.metadata.as_ref()).and_then(|m| m.annotations.as_ref());
         Self {
             uid: set.metadata.uid.clone().unwrap_or_default(),
             owner_uid: owner_uid(&set.metadata).map(str::to_owned),
+            created_at: set.metadata.creation_timestamp.as_ref().map(|time| time.0),
+            made_for_class: made_for_class.filter(|class| !class.is_empty()).cloned(),
+            template_class,
             replicas: spec.and_then(|s| s.replicas).and_then(|r| u32::try_from(r).ok()).unwrap_or(1),
             template_labels: claim.and_then(|c| c.metadata.labels.clone()),
             template_storage: requests.and_then(|r| r.get("storage").map(|q| q.0.clone())),

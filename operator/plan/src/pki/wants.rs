@@ -408,7 +408,8 @@ fn spreads(
     };
     let facts = Facts { cluster, observed, canary: None };
     let lags = |pod: &&PodView| pod.container != ContainerState::Stopped && in_use(pod) != wanted.as_ref();
-    if let Some(pod) = facts.pods().find(lags) {
+    // A pod that a deleted StatefulSet has left is not asked, so it has proved nothing.
+    if let Some(pod) = facts.pods().chain(facts.orphans()).find(lags) {
         let name = pod.reference.name.clone();
         let reports = facts.serving(pod.ordinal).is_some_and(|member| member.process.is_some());
         return Some(match reports && in_use(pod).is_none() {

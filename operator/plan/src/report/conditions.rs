@@ -20,6 +20,7 @@ use crate::hibernation::{self, Hibernation};
 use crate::ids::MemberId;
 use crate::limits;
 use crate::membership;
+use crate::migration;
 use crate::observed::{ClusterView, Observed, ReadAnswer};
 use crate::quota;
 use crate::reading::Reading;
@@ -241,7 +242,8 @@ fn room_progressing(told: &Told<'_>) -> NewCondition {
         return condition(type_, ConditionStatus::True, reason, message);
     }
     let settled = || (Reason::Settled, "nothing is being changed".to_owned());
-    let (reason, message) = volumes::remark(told.facts).unwrap_or_else(settled);
+    let remark = migration::remark(told.facts).or_else(|| volumes::remark(told.facts));
+    let (reason, message) = remark.unwrap_or_else(settled);
     condition(type_, ConditionStatus::False, reason, message)
 }
 
@@ -320,7 +322,9 @@ fn absent(
     // A member that is being stopped or started on purpose is progress, not damage.
     let on_purpose = [OperationType::Roll, OperationType::Hibernate, OperationType::Wake];
     let rolling = operation.is_some_and(|o| on_purpose.contains(&o.type_));
-    if !unhealthy.is_empty() && !rolling {
+    // A pod without a StatefulSet is not asked.
+    let is_unasked = facts.orphans().any(|pod| pod.ready);
+    if !unhealthy.is_empty() && !rolling && !is_unasked {
         let first = told.waiting.map(|w| format!(": {w}")).unwrap_or_default();
         return Some((Reason::MemberUnhealthy, format!("{} not healthy{first}", unhealthy.join(", "))));
     }
@@ -433,6 +437,7 @@ pub(super) fn operation_reason(type_: OperationType) -> Reason {
         OperationType::ScaleDown => Reason::ScalingDown,
         OperationType::Replace => Reason::ReplacingMember,
         OperationType::Roll => Reason::Rolling,
+        OperationType::MoveVolumes => Reason::MovingVolumes,
         OperationType::Hibernate => Reason::Hibernating,
         OperationType::Wake => Reason::Waking,
         OperationType::RecoverQuorum => Reason::RecoveringQuorum,

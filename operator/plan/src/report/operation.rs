@@ -13,6 +13,7 @@ use crate::formation::Stage;
 use crate::hibernation::{self, Hibernation};
 use crate::hold::Hold;
 use crate::ids::Ordinal;
+use crate::migration;
 use crate::observed::ClusterView;
 use crate::recovery;
 use crate::rollout;
@@ -120,6 +121,11 @@ fn under_way(
     let surplus = count(view.voters().filter(|(o, _)| o.0 >= target).count());
     let voters = count(view.voters().filter(|(o, _)| o.0 < target).count());
     let learners = count(view.learners().filter(|(o, _)| o.0 < target).count());
+    if let Some(left) = moving(told, view, previous) {
+        // Each member is removed, joins, and votes.
+        let joining = (2 * target).saturating_sub(2 * voters + learners);
+        return Some((OperationType::MoveVolumes, 0, 3 * left + joining));
+    }
     if voters < target {
         let total = joining_steps(target);
         let done = (2 * voters + learners).saturating_sub(1);
@@ -147,6 +153,23 @@ fn under_way(
         return Some((OperationType::Roll, target.saturating_sub(outdated), target));
     }
     None
+}
+
+/// How many members are still to be replaced for their storage class, while that is under way. It ends when the last one votes.
+fn moving(told: &Told<'_>, view: &ClusterView<'_>, previous: &EtcdClusterStatus) -> Option<u32> {
+    let facts = told.facts;
+    let was = |type_| previous.operation.as_ref().is_some_and(|operation| operation.type_ == type_);
+    let is_between_sets = was(OperationType::MoveVolumes) && facts.observed.stateful_set.is_none();
+    if is_between_sets || matches!(told.action, Some(Action::ReplaceStatefulSet { .. })) {
+        return Some(count(migration::other_claims(facts).len()));
+    }
+    let left = count(migration::left(facts, view).len());
+    let lacks = (0..facts.target()).any(|ordinal| !view.votes(Ordinal(ordinal)));
+    // A roll comes first.
+    let rolls = !rollout::outdated(facts, told.members.hash()).is_empty()
+        || (was(OperationType::Roll) && told.waiting.is_some());
+    let is_due = left > 0 && !rolls && migration::obstacle(facts).is_none();
+    (is_due || (was(OperationType::MoveVolumes) && lacks)).then_some(left)
 }
 
 fn joining_type(told: &Told<'_>, view: &ClusterView<'_>, previous: &EtcdClusterStatus) -> OperationType {

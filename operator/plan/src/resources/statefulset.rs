@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use crds::names::{
-    CLIENT_PORT, MEMBERS_ANNOTATION, METRICS_PORT, PEER_PORT, TEMPLATE_ANNOTATION, TICKET_ANNOTATION, host_of,
+    CLIENT_PORT, MEMBERS_ANNOTATION, METRICS_PORT, PEER_PORT, STORAGE_CLASS_ANNOTATION, TEMPLATE_ANNOTATION,
+    TICKET_ANNOTATION, host_of,
 };
 use k8s_openapi::api::apps::v1::{
     StatefulSet, StatefulSetPersistentVolumeClaimRetentionPolicy, StatefulSetSpec, StatefulSetUpdateStrategy,
@@ -66,13 +67,15 @@ pub const SERVER_TLS_FOLDER: &str = "/etc/kvnode/tls/server";
 /// The StatefulSet.
 pub fn stateful_set(cluster: &ValidatedCluster, input: &StatefulSetInput<'_>) -> StatefulSet {
     let MemberTemplate { template, remember, update: _ } = input.members;
-    let remember = remember.as_deref().map(|text| texts([(TEMPLATE_ANNOTATION, text)]));
+    let class = input.existing.map_or(&cluster.spec.storage.storage_class_name, |set| &set.made_for_class);
+    let mut notes = texts([(STORAGE_CLASS_ANNOTATION, class.as_deref().unwrap_or_default())]);
+    notes.extend(remember.clone().map(|text| (TEMPLATE_ANNOTATION.to_owned(), text)));
     // Not part of the template's hash: a pod need not be made anew for it.
     let mut template = template.clone();
     let annotations = template.metadata.get_or_insert_default().annotations.get_or_insert_default();
     annotations.insert(MEMBERS_ANNOTATION.to_owned(), input.may_hold_data.to_string());
     let mut metadata = metadata(cluster, cluster.names.stateful_set(), Component::Member);
-    metadata.annotations = remember;
+    metadata.annotations = Some(notes);
     label_version(&mut metadata, &input.members.image());
     StatefulSet {
         metadata,
@@ -115,6 +118,7 @@ pub(super) fn claim_spec(cluster: &ValidatedCluster, size: &str) -> PersistentVo
 fn claim_template(cluster: &ValidatedCluster, existing: Option<&StatefulSetView>) -> PersistentVolumeClaim {
     let size = existing.and_then(|set| set.template_storage.as_ref()).unwrap_or(&cluster.spec.storage.size);
     let labels = existing.and_then(|set| set.template_labels.clone());
+    let class = existing.map_or(&cluster.spec.storage.storage_class_name, |set| &set.template_class);
     PersistentVolumeClaim {
         metadata: ObjectMeta {
             name: Some(DATA_VOLUME.to_owned()),
@@ -123,7 +127,10 @@ fn claim_template(cluster: &ValidatedCluster, existing: Option<&StatefulSetView>
             ),
             ..ObjectMeta::default()
         },
-        spec: Some(claim_spec(cluster, size)),
+        spec: Some(PersistentVolumeClaimSpec {
+            storage_class_name: class.clone(),
+            ..claim_spec(cluster, size)
+        }),
         status: None,
     }
 }

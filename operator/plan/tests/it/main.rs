@@ -12,6 +12,7 @@ mod hibernation;
 mod kstatus;
 mod leaves;
 mod maintenance;
+mod migration;
 mod operations;
 mod recovery;
 mod rendered;

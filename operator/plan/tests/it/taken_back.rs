@@ -23,10 +23,11 @@ struct Exceptions {
 }
 
 const CLUSTERS: Exceptions = Exceptions {
-    fixed: &["bootstrap.", "storage.storageClassName", "ipFamilies."],
+    fixed: &["bootstrap.", "ipFamilies."],
     traces: &[
         ("auth.enabled", "without spec.auth authentication stays as it is"),
         ("replicas", "members that leave and come back are other members, and volumes are kept"),
+        ("storage.storageClassName", "members that were replaced stay on their volumes"),
         ("storage.size", "volumes never shrink"),
     ],
 };

@@ -280,6 +280,9 @@ fn check_end(world: &World, plan: &Plan) {
     assert_eq!(status.observed_generation, world.cluster.metadata.generation);
     world.check_access();
     world.check_leadership();
+    if let Some(class) = world.cluster.spec.storage.storage_class_name.as_ref().filter(|_| target > 1) {
+        assert!((0..target).all(|ordinal| world.volumes[&ordinal].class == *class), "all members have moved");
+    }
     let goes_along = world.cluster.spec.deletion_policy == DeletionPolicy::Delete;
     assert!(world.volumes.values().all(|volume| volume.owned == goes_along), "claims are as the policy says");
     assert!(
@@ -351,6 +354,16 @@ fn fences_cost_nothing_whatever_happens() {
     let more = faults.len() / 3;
     faults.extend(fences.into_iter().cycle().take(more).map(str::to_owned));
     play_cases(faults, cases(0..500));
+}
+
+/// The same with other storage classes among the faults.
+#[test]
+fn volumes_move_whatever_happens() {
+    let mut faults = faults();
+    let classes = ["class fast", "class slow", "default-class", "passes 9", "passes 20"];
+    let more = faults.len() / 4;
+    faults.extend(classes.into_iter().cycle().take(more).map(str::to_owned));
+    play_cases(faults, cases(0..300));
 }
 
 fn play_cases(faults: Vec<String>, cases: Range<u64>) {

@@ -256,6 +256,10 @@ fn a_member_that_lags_holds_up_the_change_and_is_named() {
     let tls = find(&status.conditions, ConditionType::TLSReady).unwrap();
     assert_eq!((tls.status.as_str(), tls.reason.as_str()), ("True", "AuthorityReplaced"));
     assert!(tls.message.contains("once core-2 trusts it"), "{}", tls.message);
+    // No pod is asked while the StatefulSet is made anew.
+    let mut between = play.world.clone();
+    between.command("orphan-pods");
+    assert!(plan_cluster(&between.observe()).objects.unwrap().certificates.is_empty());
     // Images of before do not tell.
     let silent = Observed { certificates: BTreeMap::new(), ..play.world.observe() };
     let status = plan_cluster(&silent).report.status;

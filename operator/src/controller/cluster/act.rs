@@ -198,6 +198,7 @@ pub async fn perform(ctx: &Context, fresh: &Look, action: &Action) -> Result<(),
             Ok(ctx.writer.delete::<PersistentVolumeClaim>(&Seen::claim(namespace, claim)).await?)
         }
         Action::ExpandVolume { claim, size } => expand(ctx, namespace, claim, size).await,
+        Action::ReplaceStatefulSet { .. } => delete_set(ctx, fresh).await,
         Action::Hibernate { pods } => note_hibernation(ctx, fresh, json!(pods.to_string())).await,
         Action::EndHibernation => note_hibernation(ctx, fresh, Value::Null).await,
         Action::EnableAuthentication => authentication::enable(&voter(ctx, fresh)?, fresh).await,
@@ -267,6 +268,12 @@ async fn note_hibernation(ctx: &Context, fresh: &Look, pods: Value) -> Result<()
     let patch = json!({"metadata": {"annotations": {HIBERNATED_ANNOTATION: pods}}});
     ctx.writer.patch::<StatefulSet>(&Seen::object(set), patch).await?;
     Ok(())
+}
+
+/// Deletes the StatefulSet that was planned with, and leaves its pods.
+async fn delete_set(ctx: &Context, fresh: &Look) -> Result<(), ActError> {
+    let Some(set) = fresh.children.stateful_set.as_deref() else { return Ok(()) };
+    Ok(ctx.writer.delete_alone::<StatefulSet>(&Seen::object(set)).await?)
 }
 
 /// The finalizer that keeps the object until its members have left the cluster that they joined.

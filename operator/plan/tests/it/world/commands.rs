@@ -29,6 +29,7 @@ impl World {
             "fill-quota" => self.fill_quota(),
             "keep-history" => self.keep_history(),
             "give-history" => self.cluster.spec.storage.compact_when_full = None,
+            "default-class" => self.cluster.spec.storage.storage_class_name = None,
             "fixed-class" => self.fixed_class = true,
             "stay-as-large" => self.auto_grow(None),
             "hibernate" => self.hibernate(true),
@@ -158,6 +159,7 @@ impl World {
             "bad-image" => drop(self.bad_images.insert(text.to_owned())),
             "weak-image" => drop(self.weak_images.insert(text.to_owned())),
             "odd-image" => drop(self.odd_images.insert(text.to_owned())),
+            "class" => self.cluster.spec.storage.storage_class_name = Some(text.to_owned()),
             "grow" => text.clone_into(&mut self.cluster.spec.storage.size),
             "restart" => self.annotate(RESTARTED_AT_ANNOTATION, text),
             "deletion-policy" => self.deletion_policy(match text {

@@ -48,6 +48,9 @@ pub use operator::Cut;
 
 pub const UID: &str = "3f1c7a52-0000-4000-8000-000000000001";
 
+/// A storage class that exists and makes no volume.
+const BROKEN_CLASS: &str = "broken";
+
 /// Seconds that one tick takes.
 const TICK_SECONDS: i64 = 2;
 
@@ -115,6 +118,7 @@ pub struct Volume {
     /// What it was asked to have, and what it has.
     pub size: String,
     pub capacity: String,
+    pub class: String,
     pub deleting: bool,
     pub data: Option<Data>,
     /// The oldest copy of that data that there is.
@@ -133,9 +137,15 @@ pub struct Volume {
 }
 
 impl Volume {
-    fn blank(uid: String, size: String) -> Self {
+    /// The claim gets no volume, so its pod does not start.
+    fn is_pending(&self) -> bool {
+        self.class == BROKEN_CLASS
+    }
+
+    fn blank(uid: String, size: String, class: Option<String>) -> Self {
         Self {
             uid,
+            class: class.unwrap_or_else(|| "standard".to_owned()),
             capacity: size.clone(),
             size,
             deleting: false,
@@ -354,7 +364,7 @@ impl World {
 
     /// Its own container runs, perhaps to be ended soon.
     fn has_started(&self, ordinal: u32) -> bool {
-        !self.volumes.get(&ordinal).is_some_and(|v| v.stranded)
+        !self.volumes.get(&ordinal).is_some_and(|v| v.stranded || v.is_pending())
             && self
                 .pods
                 .get(&ordinal)
@@ -525,7 +535,7 @@ impl World {
             if !self.volumes.contains_key(&ordinal) {
                 let uid = self.next("claim");
                 let size = set.template_storage.clone().unwrap_or_default();
-                self.volumes.insert(ordinal, Volume::blank(uid, size));
+                self.volumes.insert(ordinal, Volume::blank(uid, size, set.template_class.clone()));
             }
             let blocked = self.volumes.get(&ordinal).is_some_and(|v| v.deleting);
             if !self.pods.contains_key(&ordinal) && !blocked && self.refusal.is_none() {

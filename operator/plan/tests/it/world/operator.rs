@@ -102,8 +102,8 @@ impl World {
         if objects.seed_claim.is_some() && !self.volumes.contains_key(&0) {
             self.write()?;
             let uid = self.next("claim");
-            let size = self.cluster.spec.storage.size.clone();
-            self.volumes.insert(0, Volume::blank(uid, size));
+            let storage = self.cluster.spec.storage.clone();
+            self.volumes.insert(0, Volume::blank(uid, storage.size, storage.storage_class_name));
         }
         if let Some(job) = &objects.restore_job
             && self.restore_job.is_none()
@@ -149,6 +149,7 @@ impl World {
         self.write()?;
         if let Some(before) = &self.set {
             assert_eq!(before.template_storage, view.template_storage, "Kubernetes refuses to change it");
+            assert_eq!(before.template_class, view.template_class, "Kubernetes refuses to change it");
         }
         let retention = spec.persistent_volume_claim_retention_policy.as_ref();
         self.set_takes_claims = retention.unwrap().when_deleted.as_deref() == Some("Delete");
@@ -229,6 +230,7 @@ impl World {
             Action::Downgrade { to } => self.downgrade = *to,
             Action::DiscardVolume { claim } => self.volume_of(claim).deleting = true,
             Action::ExpandVolume { claim, size } => self.expand(claim, size),
+            Action::ReplaceStatefulSet { .. } => self.delete_set(),
             Action::Hibernate { pods } => self.note_hibernation(Some(*pods)),
             Action::EndHibernation => self.note_hibernation(None),
             Action::EnableAuthentication => self.enable_authentication(),

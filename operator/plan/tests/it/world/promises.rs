@@ -57,6 +57,7 @@ impl World {
                 assert!(with_data.max() < Some(*pods), "every member that has data wakes again");
             }
             Action::EndHibernation => assert!(!self.cluster.spec.hibernated, "nobody wakes unasked"),
+            Action::ReplaceStatefulSet { uid, .. } => self.check_set(uid),
             Action::AllowDeletion => self.check_parting(),
             Action::RecordIdentity { .. }
             | Action::HoldDeletion
@@ -83,6 +84,11 @@ impl World {
             !sleep || leaves_them || starts_one,
             "nothing is done to members that sleep or only wake: {action}"
         );
+    }
+
+    fn check_set(&self, uid: &str) {
+        let set = self.set.as_ref().filter(|set| set.uid == uid).expect("the very set");
+        assert!(set.gates.is_empty(), "the record of a fence stays");
     }
 
     fn check_discard(&self, claim: &ClaimRef) {

@@ -222,11 +222,15 @@ impl World {
                 uid: volume.uid.clone(),
                 resource_version: "1".into(),
             },
-            phase: if volume.unbound { VolumePhase::Lost } else { VolumePhase::Bound },
+            phase: match (volume.unbound, volume.is_pending()) {
+                (true, _) => VolumePhase::Lost,
+                (false, true) => VolumePhase::Pending,
+                (false, false) => VolumePhase::Bound,
+            },
             terminating: volume.deleting,
             requested: Some(volume.size.clone()),
             capacity: Some(volume.capacity.clone()),
-            class: Some("standard".to_owned()),
+            class: Some(volume.class.clone()),
             resize: match (grows, self.growth_fails) {
                 (false, _) => Resize::Silent,
                 (true, false) => Resize::Growing,
