@@ -17,7 +17,7 @@ use crate::bootstrap::{BackupSource, Bootstrap, JoinSource};
 use crate::maintenance::MaintenanceWindow;
 use crate::names::{ClusterNames, PAUSED_ANNOTATION};
 use crate::pod_template::PodTemplatePatch;
-use crate::progress::{OperationProgress, Transfer, Wait};
+use crate::progress::{EndedOperation, OperationProgress, Transfer, Wait};
 use crate::service::{ClientService, IpFamily, IpFamilyPolicy};
 use crate::store::NameRef;
 
@@ -645,6 +645,13 @@ pub struct EtcdClusterStatus {
         deserialize_with = "crate::progress::if_readable"
     )]
     pub operation: Option<OperationProgress>,
+    /// The work that ended last.
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "crate::progress::if_readable"
+    )]
+    pub last_operation: Option<EndedOperation>,
     /// What is done or waited for right now. Absent at rest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<Wait>,

@@ -85,6 +85,32 @@ pub struct OperationProgress {
     pub progress: Progress,
 }
 
+/// Work that is over.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct EndedOperation {
+    /// What kind of work.
+    #[serde(rename = "type")]
+    pub type_: OperationType,
+    /// When it began.
+    pub started_at: Time,
+    /// When the operator saw that it was over.
+    pub ended_at: Time,
+    /// How it ended.
+    pub result: OperationResult,
+}
+
+/// How work on a cluster ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum OperationResult {
+    /// The spec asks for no more of it.
+    Completed,
+    /// Other work began before the cluster came to rest.
+    Superseded,
+    /// The rest of it waits: for the end of a pause, for a maintenance window, for quorum, or for a person.
+    Interrupted,
+}
+
 /// How far work is.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]

@@ -40,6 +40,7 @@ reasons! {
     // The usual states of a cluster.
     Healthy: "Every member that the spec asks for votes, is healthy and runs what the spec says." => "Nothing.",
     Settled: "Nothing is being changed and nothing is waited for." => "Nothing.",
+    NodeShared: "So many members run on one node that its loss would cost the quorum." => "Once there are enough nodes, delete one of their pods; if its volume is bound to that node, replace the member by an EtcdOperation.",
     NotYetObserved: "The operator has not looked yet." => "Wait a moment.",
     Paused: "Reconciling is paused by spec.paused or the annotation kvnode.io/paused." => "Remove the pause when you are done.",
     InvalidSpec: "The spec asks for something that cannot be done." => "Change the field that the message names.",

@@ -89,8 +89,8 @@ fn silent(message: &str) -> Finding {
 /// True for what a person wants to know who asks why nothing happens.
 fn is_news(type_: ConditionType, condition: &Condition) -> bool {
     let is = |status: ConditionStatus| condition.status == status.as_str();
-    let settled =
-        || matches!(Reason::named(&condition.reason), Some(Reason::Settled | Reason::VolumesLarger));
+    let remarks = [Reason::Settled, Reason::VolumesLarger, Reason::NodeShared];
+    let settled = || remarks.iter().any(|remark| remark.as_str() == condition.reason);
     match type_ {
         ConditionType::Degraded => !is(ConditionStatus::False),
         // False while something stands in the way, too.

@@ -2780,6 +2780,62 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              lastOperation:
+                description: The work that ended last.
+                nullable: true
+                properties:
+                  endedAt:
+                    description: When the operator saw that it was over.
+                    format: date-time
+                    type: string
+                  result:
+                    description: |-
+                      How it ended.
+                      Completed: The spec asks for no more of it.
+                      Superseded: Other work began before the cluster came to rest.
+                      Interrupted: The rest of it waits: for the end of a pause, for a maintenance window, for quorum, or for a person.
+                    enum:
+                    - Completed
+                    - Superseded
+                    - Interrupted
+                    type: string
+                  startedAt:
+                    description: When it began.
+                    format: date-time
+                    type: string
+                  type:
+                    description: |-
+                      What kind of work.
+                      Bootstrap: The first member is being created, or the others are joining it for the first time.
+                      Restore: The first member's volume is being filled from a backup.
+                      ScaleUp: Members are being added.
+                      ScaleDown: Members are being removed.
+                      Replace: A broken member is being replaced under the same ordinal.
+                      Roll: Pods are being restarted one at a time because their template changed.
+                      MoveVolumes: Members are being replaced one at a time by members with volumes of another storage class.
+                      Hibernate: All pods are being stopped, and their volumes kept.
+                      Wake: All pods are being started again.
+                      RecoverQuorum: One member goes on alone with its data, since the quorum is lost for good.
+                      Adopt: The members take the place of those of another cluster, one at a time.
+                    enum:
+                    - Bootstrap
+                    - Restore
+                    - ScaleUp
+                    - ScaleDown
+                    - Replace
+                    - Roll
+                    - MoveVolumes
+                    - Hibernate
+                    - Wake
+                    - RecoverQuorum
+                    - Adopt
+                    type: string
+                required:
+                - endedAt
+                - result
+                - startedAt
+                - type
+                type: object
               leader:
                 description: Name of the member that leads.
                 nullable: true

@@ -159,6 +159,8 @@ pub struct PodView {
     /// UID of its controller.
     pub owner_uid: Option<String>,
     pub phase: PodPhase,
+    /// The node that has taken it.
+    pub node: Option<String>,
     /// Its Ready condition.
     pub ready: bool,
     /// Since when that is False.
@@ -212,6 +214,7 @@ impl PodView {
             },
             owner_uid: owner_uid(&pod.metadata).map(str::to_owned),
             phase,
+            node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
             ready: ready.is_some_and(|ready| ready.status == "True"),
             unready_since: unready.and_then(|ready| ready.last_transition_time.as_ref()).map(|time| time.0),
             terminating: pod.metadata.deletion_timestamp.is_some(),

@@ -17,11 +17,11 @@ use crate::failures::RETRIED;
 use crate::fencing;
 use crate::formation::Stage;
 use crate::hibernation::{self, Hibernation};
-use crate::ids::MemberId;
+use crate::ids::{MemberId, Ordinal};
 use crate::limits;
 use crate::membership;
 use crate::migration;
-use crate::observed::{ClusterView, Observed, ReadAnswer};
+use crate::observed::{ClusterView, Observed, ReadAnswer, quorum};
 use crate::quota;
 use crate::reading::Reading;
 use crate::recovery;
@@ -243,8 +243,21 @@ fn room_progressing(told: &Told<'_>) -> NewCondition {
     }
     let settled = || (Reason::Settled, "nothing is being changed".to_owned());
     let remark = migration::remark(told.facts).or_else(|| volumes::remark(told.facts));
-    let (reason, message) = remark.unwrap_or_else(settled);
+    let (reason, message) = remark.or_else(|| shared_node(told)).unwrap_or_else(settled);
     condition(type_, ConditionStatus::False, reason, message)
+}
+
+/// Members avoid each other's nodes only where they can, so a node that was lost may have left two of them on another.
+fn shared_node(told: &Told<'_>) -> Option<(Reason, String)> {
+    let pods: Vec<_> =
+        (0..told.facts.target()).filter_map(|ordinal| told.facts.pod(Ordinal(ordinal))).collect();
+    pods.iter().filter_map(|pod| pod.node.as_ref()).find_map(|node| {
+        let there = pods.iter().filter(|pod| pod.node.as_ref() == Some(node));
+        let names: Vec<&str> = there.map(|pod| pod.reference.name.as_str()).collect();
+        let message = format!("{} run on node {node}, whose loss would cost the quorum", names.join(", "));
+        (names.len() > 1 && pods.len() - names.len() < quorum(pods.len()))
+            .then_some((Reason::NodeShared, message))
+    })
 }
 
 fn degraded(told: &Told<'_>, operation: Option<&OperationProgress>, previous: &[Condition]) -> NewCondition {

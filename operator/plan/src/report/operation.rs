@@ -3,7 +3,7 @@
 
 use crds::cluster::EtcdClusterStatus;
 use crds::conditions::whole_seconds;
-use crds::progress::{OperationProgress, OperationType, Progress, Wait};
+use crds::progress::{EndedOperation, OperationProgress, OperationResult, OperationType, Progress, Wait};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::conditions::operation_reason;
@@ -54,6 +54,37 @@ pub(super) fn operation(told: &Told<'_>, previous: &EtcdClusterStatus) -> Option
     let left = total.saturating_sub(done);
     let progress = Progress::of(same.map(|b| &b.progress), started_at.0, left, now);
     Some(OperationProgress { type_, started_at, progress })
+}
+
+/// The work that ended last: in this pass, or before.
+pub(super) fn last_operation(
+    told: &Told<'_>,
+    operation: Option<&OperationProgress>,
+    previous: &EtcdClusterStatus,
+) -> Option<EndedOperation> {
+    let has_ended = |before: &&OperationProgress| operation.is_none_or(|now| now.type_ != before.type_);
+    let Some(before) = previous.operation.as_ref().filter(has_ended) else {
+        return previous.last_operation.clone();
+    };
+    let facts = told.facts;
+    let is_left = match before.type_ {
+        OperationType::Roll => {
+            told.hold.is_some() || rollout::held_until(facts, told.members.hash()).is_some()
+        }
+        OperationType::MoveVolumes => !migration::other_claims(facts).is_empty(),
+        OperationType::Adopt => facts.company().is_some(),
+        OperationType::Wake => facts.view().is_none(),
+        _ => false,
+    };
+    let result = match operation {
+        Some(_) => OperationResult::Superseded,
+        None if is_left || facts.cluster.mode != Mode::Active || *told.stage == Stage::Blocked => {
+            OperationResult::Interrupted
+        }
+        None => OperationResult::Completed,
+    };
+    let ended_at = Time(whole_seconds(facts.observed.now));
+    Some(EndedOperation { type_: before.type_, started_at: before.started_at.clone(), ended_at, result })
 }
 
 /// What is done or waited for right now. An action without work under way is tried again and again where it is refused, so it is

@@ -12,7 +12,7 @@ use super::Report;
 use super::conditions::{conditions, date};
 use super::events::transitions;
 use super::members::members;
-use super::operation::{operation, waiting};
+use super::operation::{last_operation, operation, waiting};
 use crate::action::Action;
 use crate::facts::Facts;
 use crate::formation::Stage;
@@ -70,6 +70,7 @@ pub(crate) fn cluster(told: &Told<'_>) -> Report {
         last_backup_time: last_backup(&observed.backups, &told.facts.cluster.uid),
         certificates_expire: first_expiry(told),
         auth: authentication(&observed.answers).map(auth).or_else(|| before.auth.clone()),
+        last_operation: last_operation(told, operation.as_ref(), &before),
         operation,
         waiting,
         transfer: transfer::told(observed.restore_job.as_ref(), before.transfer.as_ref(), observed.now),

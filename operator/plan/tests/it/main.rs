@@ -22,6 +22,7 @@ mod schedules;
 mod script;
 mod search;
 mod space;
+mod status;
 mod taken_back;
 mod toy;
 mod trust;

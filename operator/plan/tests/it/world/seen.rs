@@ -195,6 +195,7 @@ impl World {
             } else {
                 PodPhase::Pending
             },
+            node: None,
             ready: container == ContainerState::Ready && !sidecar_fails,
             unready_since: None,
             terminating: pod.gone_in.is_some(),

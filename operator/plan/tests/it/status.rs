@@ -1,0 +1,41 @@
+//! What the status tells of a cluster at rest.
+
+use crds::conditions::{ConditionType, find};
+use crds::progress::{OperationResult, OperationType};
+
+use crate::updates::at_rest;
+use crate::world::plan;
+
+#[test]
+fn the_work_that_ended_last_stays_in_the_status() {
+    use OperationResult::{Completed, Interrupted, Superseded};
+    for (line, passes, ended) in [
+        ("tick", 40, (OperationType::Roll, Completed)),
+        ("pause", 1, (OperationType::Roll, Interrupted)),
+        ("close-windows", 40, (OperationType::Roll, Interrupted)),
+        ("scale 5", 1, (OperationType::Roll, Superseded)),
+        ("scale 5", 90, (OperationType::Roll, Completed)),
+    ] {
+        let mut world = at_rest();
+        world.command("image kvnode:2");
+        world.run(3);
+        world.command(line);
+        world.run(passes);
+        let last = world.cluster.status.unwrap().last_operation.unwrap();
+        assert_eq!((last.type_, last.result), ended, "{line}");
+        assert!(last.started_at.0 < last.ended_at.0, "{last:?}");
+    }
+}
+
+#[test]
+fn a_node_whose_loss_would_cost_the_quorum_is_named() {
+    let world = at_rest();
+    let told = |nodes: [&str; 3]| {
+        let mut observed = world.observe();
+        observed.pods.iter_mut().zip(nodes).for_each(|(pod, node)| pod.node = Some(node.to_owned()));
+        let status = plan(&observed).report.status;
+        find(&status.conditions, ConditionType::Progressing).unwrap().message.clone()
+    };
+    assert_eq!(told(["a", "b", "c"]), "nothing is being changed");
+    assert_eq!(told(["a", "b", "b"]), "core-1, core-2 run on node b, whose loss would cost the quorum");
+}
