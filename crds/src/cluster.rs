@@ -219,6 +219,13 @@ pub struct EtcdClusterSpec {
     #[schemars(range(min = 0, max = 604_800))]
     pub replace_after_seconds: i64,
 
+    /// Seconds after which the cluster goes on from one member without your confirmation, once so many members have found their
+    /// data gone that the rest is no quorum. Writes that only those members had are lost. A member that does not answer is never
+    /// given up in this way. Default: never; the cluster waits for an EtcdOperation of type RecoverQuorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 10, max = 604_800))]
+    pub recover_after_seconds: Option<i64>,
+
     /// Stops the operator from changing anything; status is still kept up to date.
     #[serde(default)]
     pub paused: bool,

@@ -59,7 +59,7 @@ reasons! {
     VolumesStay: "Members have volumes of another storage class than the spec names, and are not replaced now." => "See the message.",
     VolumesLarger: "Volume claims ask for more than the spec. Volumes never shrink, so they stay." => "Nothing; or raise spec.storage.size to what they have.",
     VolumesFixed: "The storage class lets no volume grow." => "Set allowVolumeExpansion of the storage class if its driver can do it; or take the larger size back.",
-    RecoveringQuorum: "The quorum is lost for good, and the cluster goes on with the data of one member, as an EtcdOperation confirmed." => "Wait; the message names what for.",
+    RecoveringQuorum: "The quorum is lost for good, and the cluster goes on with the data of one member, as an EtcdOperation confirmed or spec.recoverAfterSeconds allows." => "Wait; the message names what for.",
     Adopting: "The members take the place of those of the cluster that they joined, one at a time." => "Wait; the message names what for.",
     Joined: "The members are in the cluster that they joined, as far as spec.bootstrap.join.until says, and its former members are still there." => "Do what the message says when you want to go on, or delete the EtcdCluster to go back.",
     JoinRefused: "The cluster that spec.bootstrap.join names cannot be joined as it is. Nothing of it was changed." => "Do what the message says.",

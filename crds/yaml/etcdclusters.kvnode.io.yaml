@@ -1303,6 +1303,16 @@ spec:
                   rule: "!has(self.spec) || !has(self.spec.containers) || self.spec.containers.all(c, c.name != 'kvnode' || (!has(c.command) && !has(c.args)))"
                 - message: "volumes data, pod, server-tls and peer-tls are the operator's: use other names"
                   rule: "!has(self.spec) || !has(self.spec.volumes) || self.spec.volumes.all(v, !(v.name in ['data', 'pod', 'server-tls', 'peer-tls']))"
+              recoverAfterSeconds:
+                description: |-
+                  Seconds after which the cluster goes on from one member without your confirmation, once so many members have found their
+                  data gone that the rest is no quorum. Writes that only those members had are lost. A member that does not answer is never
+                  given up in this way. Default: never; the cluster waits for an EtcdOperation of type RecoverQuorum.
+                format: int64
+                maximum: 604800.0
+                minimum: 10.0
+                nullable: true
+                type: integer
               replaceAfterSeconds:
                 default: 600
                 description: |-

@@ -343,6 +343,9 @@ fn clear(expect: &mut Expect) {
 fn recorded(record: &IdentityRecord) -> &'static str {
     match (&record.recovery, record.origin(), record.formed_at) {
         (Some(recovery), _, _) => match recovery.outcome {
+            None if recovery.operation_uid.is_none() => {
+                "record that the cluster is to go on from one member, as spec.recoverAfterSeconds allows"
+            }
             None => "record that the cluster is to go on from one member",
             Some(RecoveryOutcome::Alone) => "record that the cluster went on from one member",
             Some(RecoveryOutcome::QuorumReturned) => "record that the quorum returned before it was given up",

@@ -64,11 +64,11 @@ pub struct Founding {
     pub nonce: Nonce,
 }
 
-/// The quorum is lost for good, and a person decided which member goes on with its data.
+/// The quorum is lost for good, and one member goes on with its data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// UID of the `EtcdOperation` in which that was decided.
-    pub operation_uid: String,
+    /// UID of the `EtcdOperation` in which a person decided that; `None` if `spec.recoverAfterSeconds` did.
+    pub operation_uid: Option<String>,
     /// Where the member is that goes on.
     pub survivor: Ordinal,
     pub member_id: MemberId,
@@ -217,14 +217,15 @@ impl Recovery {
         let claims: Vec<&str> = self.claim_uids.iter().map(String::as_str).collect();
         let outcome = self.outcome.and_then(|own| RecoveryOutcome::ALL.into_iter().find(|(o, _)| *o == own));
         let always = [
-            ("recoveryOperationUID", self.operation_uid.clone()),
             ("recoveryOrdinal", self.survivor.0.to_string()),
             ("recoveryMemberID", self.member_id.hex16()),
             ("recoveryClaimUIDs", claims.join(",")),
         ];
+        let operation = self.operation_uid.iter().map(|uid| ("recoveryOperationUID", uid.clone()));
         let nonce = self.nonce.iter().map(|nonce| ("recoveryNonce", nonce.to_string()));
         let outcome = outcome.map(|(_, text)| ("recoveryOutcome", text.to_owned()));
-        always.into_iter().chain(nonce).chain(outcome).map(|(key, value)| (key.to_owned(), value)).collect()
+        let all = always.into_iter().chain(operation).chain(nonce).chain(outcome);
+        all.map(|(key, value)| (key.to_owned(), value)).collect()
     }
 
     /// `None` if there is no trace of one. A damaged one must not read as none: its cluster has given up members.
@@ -241,7 +242,7 @@ impl Recovery {
         };
         let claims = text("recoveryClaimUIDs")?;
         Ok(Some(Self {
-            operation_uid: text("recoveryOperationUID")?,
+            operation_uid: data.get("recoveryOperationUID").cloned(),
             survivor: ordinal
                 .parse()
                 .map(Ordinal)
@@ -322,7 +323,7 @@ mod tests {
 
     fn recovery(outcome: Option<RecoveryOutcome>) -> Recovery {
         Recovery {
-            operation_uid: "o-1".into(),
+            operation_uid: Some("o-1".into()),
             survivor: Ordinal(2),
             member_id: MemberId(9),
             claim_uids: ["v-0".to_owned(), "v-1".to_owned()].into(),
@@ -357,8 +358,7 @@ mod tests {
     fn a_damaged_record_is_refused_by_key() {
         let good = record(Origin::Restored { claim_uid: "c".into() }, Some(Timestamp::UNIX_EPOCH));
         let good = IdentityRecord { recovery: Some(recovery(Some(RecoveryOutcome::Alone))), ..good };
-        let of_recovery =
-            ["recoveryOperationUID", "recoveryOrdinal", "recoveryMemberID", "recoveryClaimUIDs"];
+        let of_recovery = ["recoveryOrdinal", "recoveryMemberID", "recoveryClaimUIDs"];
         for key in
             ["version", "clusterUID", "clusterID", "seedMemberID", "grantedAt", "origin", "seedClaimUID"]
                 .into_iter()

@@ -5,6 +5,7 @@
 //! member go on alone -> the others join it, as any missing members do
 //! ```
 //! The `EtcdOperation` shows what there is and writes the record ([`crate::operation`]); everything after it is decided here.
+//! With `spec.recoverAfterSeconds` the record is written without a person, where no member can come back (`unattended`).
 //! Before the record nothing is touched, and after it every interrupted step is done again. The order matters: members whose
 //! volumes are set aside cannot come back and elect a leader of their own beside the one that went on alone. If they come back
 //! earlier, the quorum is there again and the recovery ends.
@@ -12,8 +13,11 @@
 //! A member that was left behind hears from the others that it was removed, and its volume is set aside as any former
 //! member's.
 
+use std::cmp::Reverse;
+
 use crds::Reason;
-use kvnode_contract::{MemberState, Nonce, Ticket, TicketKind};
+use jiff::SignedDuration;
+use kvnode_contract::{MemberExit, MemberState, Nonce, Ticket, TicketKind};
 
 use crate::action::{Action, Expect, PodEnd};
 use crate::facts::{Facts, Step};
@@ -21,8 +25,67 @@ use crate::formation;
 use crate::identity::{IdentityRecord, Recovery, RecoveryOutcome};
 use crate::ids::Ordinal;
 use crate::membership;
-use crate::observed::{ClusterView, IdentityView, Observed, VolumeView};
+use crate::observed::{ClusterView, IdentityView, Observed, ServingMember, VolumeView, quorum};
 use crate::waiting::Waiting;
+
+/// A member that answers without a quorum, and has data of this cluster.
+pub type Readable<'a> = (Ordinal, &'a ServingMember);
+
+/// All such members.
+pub fn readable<'a>(facts: &Facts<'a>) -> Vec<Readable<'a>> {
+    let Some(record) = facts.observed.identity.record() else { return Vec::new() };
+    let cluster = record.grant.as_ref().filter(|_| record.formed_at.is_some()).map(|grant| grant.cluster_id);
+    facts.all_serving().filter(|(_, member)| Some(member.cluster_id) == cluster).collect()
+}
+
+/// The one with the newest log. A member may have what was acknowledged and not know that it was committed, so the highest
+/// committed index says less.
+pub fn furthest<'a>(readable: &[Readable<'a>]) -> Option<Readable<'a>> {
+    readable.iter().copied().max_by_key(|(ordinal, m)| (m.log, m.raft_index, m.raft_term, Reverse(*ordinal)))
+}
+
+/// The action that puts on record which member goes on.
+pub fn begin(
+    facts: &Facts<'_>,
+    (survivor, member): Readable<'_>,
+    operation_uid: Option<String>,
+) -> Option<Action> {
+    let others = facts.observed.volumes.iter().filter(|volume| volume.ordinal != survivor);
+    let claim_uids = others.map(|volume| volume.reference.uid.clone()).collect();
+    let member_id = member.member_id;
+    record(facts, Recovery { operation_uid, survivor, member_id, claim_uids, nonce: None, outcome: None })
+}
+
+/// Begins a recovery that the spec allows, or waits for its time; `None` if a person has to decide.
+///
+/// Every member has to answer, with the end of its log or with the word that its data is gone. A silent one may serve clients beyond a
+/// partition, or hold writes that the others lack.
+fn unattended(facts: &Facts<'_>) -> Option<Step> {
+    let spec = &facts.cluster.spec;
+    let may_decide = facts.company().is_none() && spec.fenced_members.is_empty();
+    let patience = spec.recover_after_seconds.filter(|_| may_decide)?;
+    let readable = readable(facts);
+    let (ordinal, survivor) = furthest(&readable)?;
+    let places = membership::may_hold_data(facts).max(membership::wanted_pods(facts));
+    let is_known = |o: Ordinal| match readable.iter().find(|(other, _)| *other == o) {
+        Some((_, member)) => member.log.is_some() && member.leader.is_none(),
+        // A volume that is another member's may be whole, and only mounted in the wrong pod.
+        None => facts.awaiting(o).is_some() || facts.exit(o) == Some(MemberExit::DataLost),
+    };
+    // A voter that is none of our pods cannot be asked.
+    let voters = survivor.voters.as_ref().filter(|voters| voters.len() <= (0..places).len())?;
+    let intact = readable.iter().filter(|(_, member)| voters.contains(&member.member_id)).count();
+    if !(0..places).map(Ordinal).all(is_known) || intact >= quorum(voters.len()) {
+        return None;
+    }
+    // The readiness probe is a linearizable read. A process that starts after that may be the one that finds its data gone.
+    let since = facts.pods().flat_map(|pod| [pod.unready_since, pod.runs_since]).max().flatten()?;
+    let at = since.checked_add(SignedDuration::from_secs(patience)).ok()?;
+    if facts.observed.now < at {
+        return Some(Step::Wait(Waiting::Recovery { member: facts.names().pod(ordinal.0), at }));
+    }
+    begin(facts, (ordinal, survivor), None).map(Step::Act)
+}
 
 /// The newest recovery on record.
 pub fn newest(observed: &Observed) -> Option<&Recovery> {
@@ -41,9 +104,9 @@ pub fn is_stuck(facts: &Facts<'_>, recovery: &Recovery) -> bool {
     facts.lost_its_data(survivor) || is_down()
 }
 
-/// The next step while no quorum answers; `None` if no recovery is under way.
+/// The next step while no quorum answers; `None` if no recovery is under way or due.
 pub fn without_quorum(facts: &Facts<'_>) -> Option<Step> {
-    let recovery = open(facts)?;
+    let Some(recovery) = open(facts) else { return unattended(facts) };
     if is_stuck(facts, recovery) {
         return Some(Step::Wait(survivor_lost(facts, recovery)));
     }
@@ -131,7 +194,7 @@ pub fn close(facts: &Facts<'_>, view: &ClusterView<'_>, next: Step) -> Step {
 }
 
 /// The action that puts a recovery on record, if there is a record to put it on.
-pub fn record(facts: &Facts<'_>, recovery: Recovery) -> Option<Action> {
+fn record(facts: &Facts<'_>, recovery: Recovery) -> Option<Action> {
     let (record, expect) = recorded(facts, recovery)?;
     Some(Action::RecordIdentity { record: Box::new(record), expect })
 }

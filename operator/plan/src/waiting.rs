@@ -87,6 +87,8 @@ pub enum Waiting {
         /// How to get back the pods that the StatefulSet was told not to run.
         scale_back: Option<Box<ScaleBack>>,
     },
+    /// Too many members have lost their data, and this one is to go on alone at a time that the spec sets.
+    Recovery { member: String, at: Timestamp },
     /// A certificate is missing or no good.
     Certificates { message: String, reason: Reason },
     /// The restore Job runs. `failure` is that of an attempt before, if there was one. `again` is when a Job that
@@ -147,7 +149,7 @@ impl Waiting {
             Self::Unseen { .. } => Reason::Unreachable,
             Self::LearnerBehind { .. } => Reason::WaitingForLearner,
             Self::Quorum { .. } => Reason::WaitingForQuorum,
-            Self::NoQuorum { .. } => Reason::QuorumLost,
+            Self::NoQuorum { .. } | Self::Recovery { .. } => Reason::QuorumLost,
             Self::Restore { failure: None, .. } => Reason::Restoring,
             Self::Restore { failure: Some(_), .. } => Reason::RestoreFailed,
             Self::User { .. } => Reason::WaitingForUser,
@@ -216,6 +218,7 @@ impl Waiting {
             | Self::VolumeFull { .. }
             | Self::Quorum { .. }
             | Self::NoQuorum { .. }
+            | Self::Recovery { .. }
             | Self::Human { .. } => true,
         }
     }
@@ -271,6 +274,11 @@ impl Waiting {
             Self::User { user } => {
                 write!(f, "waiting for EtcdUser {user} to be ready before authentication is switched on")
             }
+            Self::Recovery { member, at } => write!(
+                f,
+                "no quorum: too many members have lost their data; {member} goes on alone at {at}, and writes that only \
+                 they had are lost then; to keep it from that, remove spec.recoverAfterSeconds"
+            ),
             Self::Restore { job, failure: None, .. } => {
                 write!(f, "waiting for Job {job} to restore the backup")
             }
@@ -329,6 +337,7 @@ impl fmt::Display for Waiting {
             | Self::Backup { .. }
             | Self::Restore { .. }
             | Self::User { .. }
+            | Self::Recovery { .. }
             | Self::Unseen { .. } => self.fmt_unheard(f),
             // Not by how much: that changes all the time, and this text is written to status.
             Self::LearnerBehind { member } => {

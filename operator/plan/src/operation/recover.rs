@@ -1,7 +1,6 @@
 //! RecoverQuorum: shows what is left, waits until a person confirms it, and puts that on record. What follows is the
 //! cluster's own plan ([`crate::recovery`]); this operation only watches it.
 
-use std::cmp::Reverse;
 use std::fmt::Display;
 
 use crds::Reason;
@@ -18,11 +17,9 @@ use crate::ids::Ordinal;
 use crate::membership;
 use crate::observed::ServingMember;
 use crate::plan::Plan;
-use crate::recovery;
+use crate::recovery::{self, Readable};
 use crate::resources::digest;
 use crate::validate::Mode;
-
-type Readable<'a> = (Ordinal, &'a ServingMember);
 
 pub(super) fn recover(
     observed: &ObservedOperation<'_>,
@@ -45,7 +42,7 @@ pub(super) fn recover(
     if let Some(verdict) = not_now(facts) {
         return verdict;
     }
-    let readable = readable(facts);
+    let readable = recovery::readable(facts);
     let Some(survivor) = survivor(observed, facts, &readable) else {
         return waits(match &observed.operation.spec.survivor {
             Some(name) => format!("{name} cannot be read; name another member in spec.survivor, or none"),
@@ -73,7 +70,8 @@ pub(super) fn recover(
 /// What the record says of this operation, if it was confirmed. Its status may not tell that yet.
 pub(super) fn recorded<'a>(observed: &ObservedOperation<'a>) -> Option<&'a Recovery> {
     let (cluster, _) = observed.cluster?;
-    recovery::newest(cluster).filter(|it| Some(&it.operation_uid) == observed.operation.metadata.uid.as_ref())
+    recovery::newest(cluster)
+        .filter(|it| it.operation_uid.is_some() && it.operation_uid == observed.operation.metadata.uid)
 }
 
 fn waits(message: String) -> Verdict {
@@ -108,30 +106,21 @@ fn not_now(facts: &Facts<'_>) -> Option<Verdict> {
     }
     match recovery::open(facts) {
         Some(other) if !recovery::is_stuck(facts, other) => {
-            pending("another EtcdOperation has let a member go on alone; see the cluster's conditions")
+            pending("a member is going on alone already; see the cluster's conditions")
         }
         _ => None,
     }
 }
 
-/// Members that answer without a quorum, and have data of this cluster.
-fn readable<'a>(facts: &Facts<'a>) -> Vec<Readable<'a>> {
-    let Some(record) = facts.observed.identity.record() else { return Vec::new() };
-    let cluster = record.grant.as_ref().filter(|_| record.formed_at.is_some()).map(|grant| grant.cluster_id);
-    facts.all_serving().filter(|(_, member)| Some(member.cluster_id) == cluster).collect()
-}
-
-/// The member that was named, or the one with the newest log. A member may have what was acknowledged and not know that it was
-/// committed, so the highest committed index says less.
+/// The member that was named, or the one with the newest log.
 fn survivor<'a>(
     observed: &ObservedOperation<'_>,
     facts: &Facts<'_>,
     readable: &[Readable<'a>],
 ) -> Option<Readable<'a>> {
-    let mut readable = readable.iter().copied();
     match &observed.operation.spec.survivor {
-        Some(name) => readable.find(|(ordinal, _)| facts.names().pod(ordinal.0) == *name),
-        None => readable.max_by_key(|(ordinal, m)| (m.log, m.raft_index, m.raft_term, Reverse(*ordinal))),
+        Some(name) => readable.iter().copied().find(|(ordinal, _)| facts.names().pod(ordinal.0) == *name),
+        None => recovery::furthest(readable),
     }
 }
 
@@ -237,17 +226,9 @@ fn span<N: Display + PartialEq + Copy>((one, several): (&str, &str), first: N, l
 }
 
 /// Puts on record what was confirmed. It has begun only once that is written.
-fn begin(facts: &Facts<'_>, (survivor, member): Readable<'_>, operation_uid: String, name: &str) -> Verdict {
-    let others = facts.observed.volumes.iter().filter(|volume| volume.ordinal != survivor);
-    let recovery = Recovery {
-        operation_uid,
-        survivor,
-        member_id: member.member_id,
-        claim_uids: others.map(|volume| volume.reference.uid.clone()).collect(),
-        nonce: None,
-        outcome: None,
-    };
-    let action = recovery::record(facts, recovery).map(|action| OperationAction::Change(Box::new(action)));
+fn begin(facts: &Facts<'_>, survivor: Readable<'_>, operation_uid: String, name: &str) -> Verdict {
+    let action = recovery::begin(facts, survivor, Some(operation_uid));
+    let action = action.map(|action| OperationAction::Change(Box::new(action)));
     let message = format!("{name} is to go on alone, as was confirmed");
     Verdict { action, ..verdict(OperationPhase::Pending, Reason::RecoveringQuorum, message) }
 }

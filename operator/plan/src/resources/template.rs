@@ -168,6 +168,7 @@ fn asked(spec: &EtcdClusterSpec) -> String {
         network_policy: _,
         update_policy: _,
         replace_after_seconds: _,
+        recover_after_seconds: _,
         job_template: _,
         client_service: _,
         ip_family_policy: _,

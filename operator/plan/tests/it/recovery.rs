@@ -1,15 +1,15 @@
-//! A quorum that is lost for good: the cluster goes on from one member, and only as a person confirmed it.
+//! A quorum that is lost for good: the cluster goes on from one member, and only as a person confirmed it or the spec allows.
 
 use std::collections::BTreeSet;
 
 use crds::operation::OperationPhase;
 use jiff::SignedDuration;
 use kvnode_contract::LogEnd;
-use operator_plan::Reading;
 use operator_plan::identity::RecoveryOutcome;
 use operator_plan::ids::MemberId;
 use operator_plan::observed::MemberAnswer;
 use operator_plan::operation::OperationAction;
+use operator_plan::{Plan, Reading};
 
 use crate::operations::{next, next_of, operation};
 use crate::world::{Cut, UID, World, plan, spec};
@@ -289,4 +289,62 @@ fn a_member_that_went_on_alone_starts_again_without_the_others() {
     world.command("admit-pods");
     world.run(100);
     assert_eq!(world.voters().len(), 3);
+}
+
+/// A cluster with `spec.recoverAfterSeconds: 60` to which these lines have happened.
+fn with_policy(size: i32, lines: &[&str]) -> World {
+    let mut world = World::new(spec(size));
+    world.cluster.spec.recover_after_seconds = Some(60);
+    world.run(80);
+    lines.iter().for_each(|line| world.command(line));
+    world.run(10);
+    assert!(!world.has_quorum());
+    world
+}
+
+/// The plan when no pod has been ready for so many seconds.
+fn after(world: &World, seconds: i64) -> Plan {
+    let mut observed = world.observe();
+    let since = world.now - SignedDuration::from_secs(seconds);
+    observed.pods.iter_mut().for_each(|pod| pod.unready_since = Some(since));
+    plan(&observed)
+}
+
+#[test]
+fn with_a_policy_the_furthest_member_goes_on_once_the_others_say_that_their_data_is_gone() {
+    let mut world = with_policy(5, &["wipe 0", "wipe-in-place 2", "lose-claim 4"]);
+    world.pods.get_mut(&3).unwrap().applied += 7;
+    let furthest = world.volumes[&3].data.as_ref().unwrap().member;
+    let early = after(&world, 59);
+    assert_eq!(early.action, None);
+    assert!(early.waiting.unwrap().to_string().contains("core-3 goes on alone at"));
+    let before = ids(&world);
+    world.act(&after(&world, 60).action.expect("the record")).unwrap();
+    world.run(250);
+    assert_eq!((world.voters().len(), outcome(&world)), (5, Some(RecoveryOutcome::Alone)));
+    assert_eq!(ids(&world).intersection(&before).collect::<Vec<_>>(), [&furthest]);
+}
+
+#[test]
+fn no_policy_gives_up_a_member_that_may_still_have_its_data() {
+    for lines in [
+        &["strand 1", "strand 2"][..],
+        &["wipe 1", "partition 2"],
+        &["wipe 1", "isolate 2"],
+        &["wipe 1", "copy-onto 2"],
+        &["wipe 1", "wipe 2", "fence 2"],
+        &["wipe 1", "wipe 2", "pause"],
+        &["wipe 0", "wipe 1", "wipe 2"],
+    ] {
+        assert_eq!(after(&with_policy(3, lines), 3600).action, None, "{lines:?}");
+    }
+    let mut world = with_policy(3, &["wipe 1", "wipe 2"]);
+    assert!(after(&world, 3600).action.is_some());
+    // Its node was down for the hour, and has only just come back without its disk.
+    let mut observed = world.observe();
+    observed.pods[0].unready_since = Some(world.now - SignedDuration::from_secs(3600));
+    observed.pods[2].runs_since = Some(world.now);
+    assert_eq!(plan(&observed).action, None);
+    world.cluster.spec.recover_after_seconds = None;
+    assert_eq!(after(&world, 3600).action, None);
 }
