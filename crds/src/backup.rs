@@ -83,6 +83,11 @@ pub struct EtcdBackupSpec {
     #[serde(default = "default_timeout")]
     #[schemars(range(min = 30, max = 86400))]
     pub timeout_seconds: i64,
+    /// Seconds between drills. A drill is a Job that restores the stored object into scratch space, and so shows that it is still
+    /// there and whole. The first one follows the backup at once. Default: no drills.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 60, max = 31_536_000))]
+    pub drill_every_seconds: Option<i64>,
     /// What happens to the stored object when this object is deleted. A schedule's retention deletes both, whatever
     /// this says.
     #[serde(default)]
@@ -207,6 +212,24 @@ pub struct EtcdBackupStatus {
     /// Seconds from begin to end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration_seconds: Option<i64>,
+    /// The newest drill that has ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_drill: Option<Drill>,
+}
+
+/// A restore for practice.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Drill {
+    /// When it began.
+    pub started_at: Time,
+    /// Why the backup could not be restored. Absent if it could.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub error: Option<String>,
+    /// When the newest drill began that passed: this one, or one before it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_passed_at: Option<Time>,
 }
 
 impl BackupPhase {
@@ -240,6 +263,18 @@ impl EtcdBackup {
     /// True once it has succeeded or was given up.
     pub fn has_ended(&self) -> bool {
         matches!(self.phase(), BackupPhase::Succeeded | BackupPhase::Failed)
+    }
+
+    /// The newest drill that has ended.
+    pub fn last_drill(&self) -> Option<&Drill> {
+        self.status.as_ref()?.last_drill.as_ref()
+    }
+
+    /// True if it has ended, and no Job will run for it any more unless it is deleted.
+    pub fn is_at_rest(&self) -> bool {
+        self.has_ended()
+            && self.spec.drill_every_seconds.is_none()
+            && self.metadata.deletion_timestamp.is_none()
     }
 
     /// True once a schedule's retention gave it up.

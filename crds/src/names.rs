@@ -238,6 +238,11 @@ pub fn backup_verify_job(backup: &str) -> String {
     format!("{backup}-verify")
 }
 
+/// Job that restores a backup for practice.
+pub fn backup_drill_job(backup: &str) -> String {
+    format!("{backup}-drill")
+}
+
 /// Job that deletes the stored object of one backup.
 pub fn backup_delete_job(backup: &str) -> String {
     format!("{backup}-delete")

@@ -148,6 +148,8 @@ reasons! {
     BackupFresh: "The newest backup is as new as its schedule promises." => "Nothing.",
     BackupStale: "Two backups were due since the last one that succeeded, and neither has succeeded in time." => "See the newest EtcdBackup.",
     BackupFailing: "The newest backup failed." => "See the message.",
+    DrillPassed: "A Job has restored the backup for practice." => "Nothing.",
+    DrillFailed: "A Job could not restore the backup for practice." => "See the message. If the stored object is damaged or gone, find out what changed it, and make another backup.",
     NoSchedule: "No EtcdBackupSchedule names this cluster." => "Create one.",
     NoBackupYet: "A schedule exists, no backup has been due yet." => "Nothing.",
     Succeeded: "Done." => "Nothing.",

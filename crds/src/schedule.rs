@@ -77,6 +77,11 @@ pub struct EtcdBackupScheduleSpec {
     /// always deletes both. New backups get the value.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
+    /// Seconds between drills of each backup that is kept. A drill is a Job that restores the stored object into scratch space; the
+    /// first one follows the backup at once. New backups get the value. Default: no drills.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 60, max = 31_536_000))]
+    pub drill_every_seconds: Option<i64>,
     /// How many failed backups to keep for inspection.
     #[serde(default = "default_failed_history")]
     #[schemars(range(min = 1, max = 100))]

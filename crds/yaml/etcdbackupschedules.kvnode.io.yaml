@@ -89,6 +89,15 @@ spec:
                 - Retain
                 - Delete
                 type: string
+              drillEverySeconds:
+                description: |-
+                  Seconds between drills of each backup that is kept. A drill is a Job that restores the stored object into scratch space; the
+                  first one follows the backup at once. New backups get the value. Default: no drills.
+                format: int64
+                maximum: 31536000.0
+                minimum: 60.0
+                nullable: true
+                type: integer
               failedHistoryLimit:
                 default: 3
                 description: |-

@@ -197,9 +197,9 @@ pub struct RestoreArgs {
     /// Directory with room for the snapshot.
     #[arg(long)]
     pub scratch_dir: PathBuf,
-    /// Data directory to make.
+    /// Data directory to make. Without it this is a drill: the directory is made in the scratch directory, and removed again.
     #[arg(long)]
-    pub data_dir: PathBuf,
+    pub data_dir: Option<PathBuf>,
     /// Name of the member.
     #[arg(long)]
     pub name: String,

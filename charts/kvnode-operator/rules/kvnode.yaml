@@ -96,7 +96,7 @@ groups:
       severity: warning
     annotations:
       summary: Cluster {{ $labels.namespace }}/{{ $labels.cluster }} has no fresh backup.
-      description: The newest backup of cluster {{ $labels.namespace }}/{{ $labels.cluster }} failed or is older than its schedule promises.
+      description: The newest backup of cluster {{ $labels.namespace }}/{{ $labels.cluster }} failed, did not pass its drill, or is older than its schedule promises.
       runbook_url: RUNBOOK_URL#kvnodebackupunhealthy
   - alert: KvnodeNoBackups
     # Not every cluster needs any.

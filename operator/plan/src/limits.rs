@@ -41,7 +41,10 @@ pub const VOTER_LAG_ENTRIES: u64 = 1000;
 /// Seconds that a learner's pod may be down before the learner makes room for other work: longer than a start takes.
 pub const LEARNER_PATIENCE_SECONDS: i64 = 60;
 
-/// Seconds after a claim was made in which the scheduler has looked at its first pod.
+/// Seconds after which a drill that failed is repeated: its store may have been away, and each attempt downloads the whole backup.
+pub const DRILL_RETRY_SECONDS: i64 = 3600;
+
+/// Seconds that the scheduler may take to look at the first pod of a new claim.
 pub const FIRST_SCHEDULING_SECONDS: i64 = 10;
 
 /// Seconds in which a process sees the ticket that its pod got. It takes a second or two; a kubelet that missed the change shows it

@@ -199,17 +199,11 @@ fn resolve(facts: &Facts<'_>, source: &BackupSource) -> Result<RestoreFrom, Wait
             Reason::BackupMissing,
         );
     };
-    let status = backup.status.clone().unwrap_or_default();
-    match (backup.phase(), status.key) {
-        (BackupPhase::Succeeded, Some(key)) => Ok(RestoreFrom {
-            store: backup.spec.store.clone(),
-            key,
-            sha256: source.sha256.clone().or(status.sha256),
-            size_bytes: status.stored_size_bytes,
-            service_account_name: source
-                .service_account_name
-                .clone()
-                .or_else(|| backup.spec.service_account_name.clone()),
+    match (backup.phase(), RestoreFrom::backup(backup)) {
+        (_, Some(stored)) => Ok(RestoreFrom {
+            sha256: source.sha256.clone().or(stored.sha256),
+            service_account_name: source.service_account_name.clone().or(stored.service_account_name),
+            ..stored
         }),
         (BackupPhase::Failed, _) => missing(
             format!("EtcdBackup {name} failed; delete this cluster and name a backup that succeeded"),

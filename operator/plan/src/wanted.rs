@@ -26,7 +26,7 @@ pub fn wanted_secrets(cluster: &EtcdCluster, source: Option<&EtcdBackup>) -> Vec
 /// Names of the Secrets `ObservedBackup.secrets` should hold: those of its store, and the operator's of its
 /// cluster. None for a backup that will have no Job any more, so that it costs no reads for as long as it is kept.
 pub fn wanted_backup_secrets(backup: &EtcdBackup, cluster: Option<&EtcdCluster>) -> Vec<String> {
-    if backup.has_ended() && backup.metadata.deletion_timestamp.is_none() {
+    if backup.is_at_rest() {
         return Vec::new();
     }
     let mut wanted: BTreeSet<String> =

@@ -2,7 +2,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   annotations:
-    kvnode.io/template-hash: cd49357a78131cf1
+    kvnode.io/template-hash: 41b5409e1917b829
   labels:
     app.kubernetes.io/component: restore
     app.kubernetes.io/instance: core
@@ -43,14 +43,14 @@ spec:
         - --object=db/core/nightly.db
         - --sha256=abababababababababababababababababababababababababababababababab
         - --size=4096
-        - --max-bytes=8589934592
         - --scratch-dir=/scratch
-        - --data-dir=/var/lib/kvnode/data
         - --name=core-0
         - --peer-url=https://core-0.core-peers.db.svc:2380
         - --member-id=f6d4f16692681f39
         - --cluster-id=d5c94ed7c1a6bc19
         - --cluster-uid=3f1c7a52-0000-4000-8000-000000000001
+        - --data-dir=/var/lib/kvnode/data
+        - --max-bytes=8589934592
         - --progress-port=2382
         image: operator:test
         name: operator

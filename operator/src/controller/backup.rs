@@ -99,7 +99,7 @@ async fn observe(
     let cluster = Caches::get(&ctx.caches.clusters, namespace, &backup.spec.cluster_ref.name);
     let name = backup.name_any();
     // The Jobs of one that has ended matter again when it is deleted. Until then it costs no search.
-    let pods = if backup.has_ended() && backup.metadata.deletion_timestamp.is_none() {
+    let pods = if backup.is_at_rest() {
         Vec::new()
     } else {
         ctx.caches.pods.of_cluster(namespace, &backup.spec.cluster_ref.name)
@@ -114,9 +114,12 @@ async fn observe(
         let verify_job = job_with_result(ctx, namespace, backup, &verify_job, &pods).await?;
         (wanted_backup_secrets(backup, cluster.as_deref()), job, verify_job)
     };
-    let delete_job = cached(names::backup_delete_job(&name));
-    let delete_job =
-        if namespace_terminating { delete_job } else { with_refusal(ctx, namespace, delete_job).await };
+    let with_reason = async |name: String| match cached(name) {
+        job if namespace_terminating => job,
+        job => with_refusal(ctx, namespace, job).await,
+    };
+    let drill_job = with_reason(names::backup_drill_job(&name)).await;
+    let delete_job = with_reason(names::backup_delete_job(&name)).await;
     Ok(ObservedBackup {
         now: Timestamp::now(),
         settings: ctx.settings.clone(),
@@ -125,6 +128,7 @@ async fn observe(
         secrets: children::secrets(ctx, namespace, wanted, From::Caches).await?,
         job,
         verify_job,
+        drill_job,
         delete_job,
         namespace_terminating,
         refusal: ctx.failures(backup).last().map(|failure| failure.error.clone()),

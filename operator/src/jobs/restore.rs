@@ -14,7 +14,7 @@ use kvnode_storage::vfs::{RealDisk, Vfs};
 use serde::Serialize;
 
 use super::raise::raise;
-use super::{JobError, fetch};
+use super::{JobError, fetch, file_error};
 use crate::cli::RestoreArgs;
 use crate::store;
 
@@ -33,12 +33,36 @@ pub struct RestoreResult {
 /// Runs the command. A data directory that an earlier attempt made of the same snapshot is a success: its end was perhaps
 /// not heard of. Any other data is left as it is.
 pub async fn run(args: RestoreArgs) -> Result<RestoreResult, JobError> {
+    match args.data_dir.clone() {
+        Some(data_dir) => restore_into(&data_dir, args).await,
+        None => drill(args).await,
+    }
+}
+
+/// The scratch directory may outlive the pod, and what a former drill left must not pass for this one's work.
+async fn drill(args: RestoreArgs) -> Result<RestoreResult, JobError> {
+    let folder = args.scratch_dir.join("drill");
+    let remove = async || match tokio::fs::remove_dir_all(&folder).await {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(file_error("removing", &folder, error))
+        }
+        _ => Ok(()),
+    };
+    remove().await?;
+    tokio::fs::create_dir(&folder).await.map_err(|error| file_error("creating", &folder, error))?;
+    let restored =
+        restore_into(&folder.join("data"), RestoreArgs { scratch_dir: folder.clone(), ..args }).await;
+    remove().await?;
+    restored
+}
+
+async fn restore_into(data_dir: &Path, args: RestoreArgs) -> Result<RestoreResult, JobError> {
     let target = store::open(&args.store)?;
     let snapshot = args.scratch_dir.join("snapshot.db");
-    let plan = plan(&args, &args.scratch_dir.join("raised.db"))?;
+    let plan = plan(&args, data_dir, &args.scratch_dir.join("raised.db"))?;
     let result = RestoreResult {
         location: target.location.clone(),
-        data_dir: args.data_dir.display().to_string(),
+        data_dir: data_dir.display().to_string(),
         cluster_id: format!("{:x}", args.cluster_id),
     };
     let (done, plan) = blocking(plan, |vfs, plan| Ok(is_done(&**vfs, plan)?)).await?;
@@ -64,7 +88,7 @@ async fn blocking<T: Send + 'static>(
     )?
 }
 
-fn plan(args: &RestoreArgs, snapshot: &Path) -> Result<RestorePlan, JobError> {
+fn plan(args: &RestoreArgs, data_dir: &Path, snapshot: &Path) -> Result<RestorePlan, JobError> {
     let identity = Identity {
         version: IDENTITY_VERSION,
         cluster_uid: args.cluster_uid.clone(),
@@ -74,10 +98,10 @@ fn plan(args: &RestoreArgs, snapshot: &Path) -> Result<RestorePlan, JobError> {
         origin: Origin::Restored,
     };
     let member = SoleMember { identity, peer_url: args.peer_url.clone() };
-    RestorePlan::of_sole_member(snapshot.to_owned(), DataDir::new(&args.data_dir), member).map_err(|error| {
+    RestorePlan::of_sole_member(snapshot.to_owned(), DataDir::new(data_dir), member).map_err(|error| {
         JobError::File {
             doing: "planning",
-            file: args.data_dir.display().to_string(),
+            file: data_dir.display().to_string(),
             source: std::io::Error::other(error),
         }
     })

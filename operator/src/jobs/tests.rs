@@ -263,7 +263,7 @@ fn restore_args(dir: &TempDir, object: &str) -> RestoreArgs {
         store: store(&dir.path().join("store"), object),
         expected: ExpectedArgs::default(),
         scratch_dir: dir.path().join("scratch"),
-        data_dir: dir.path().join("volume/data"),
+        data_dir: Some(dir.path().join("volume/data")),
         name: "core-0".to_owned(),
         peer_url: "https://core-0.core-peers.db.svc:2380".to_owned(),
         member_id: 0xf6d4,
@@ -282,7 +282,7 @@ async fn a_restore_makes_the_data_directory_once() {
     let args = restore_args(&dir, "1.db");
     let made = restore::run(args.clone()).await.unwrap();
     assert_eq!((made.location.as_str(), made.cluster_id.as_str()), ("pvc://backups/1.db", "d5c9"));
-    let identity = std::fs::read_to_string(args.data_dir.join("member/identity.json")).unwrap();
+    let identity = std::fs::read_to_string(dir.path().join("volume/data/member/identity.json")).unwrap();
     assert!(identity.contains("\"uid\"") && identity.contains("core-0"), "{identity}");
     // Again, when its end was not heard of: nothing is read.
     std::fs::remove_file(dir.path().join("store/1.db")).unwrap();
@@ -291,6 +291,18 @@ async fn a_restore_makes_the_data_directory_once() {
     std::fs::write(dir.path().join("store/1.db"), Db::new().snapshot()).unwrap();
     let error = restore::run(RestoreArgs { cluster_id: 1, ..args }).await.unwrap_err().to_string();
     assert!(error.contains("already holds a member"), "{error}");
+}
+
+#[tokio::test]
+async fn each_drill_reads_the_stored_object_and_leaves_nothing() {
+    let dir = dirs();
+    let stored = dir.path().join("store/1.db");
+    std::fs::write(&stored, Db::new().snapshot()).unwrap();
+    let args = RestoreArgs { data_dir: None, ..restore_args(&dir, "1.db") };
+    restore::run(args.clone()).await.unwrap();
+    assert_eq!(std::fs::read_dir(&args.scratch_dir).unwrap().count(), 0);
+    std::fs::remove_file(stored).unwrap();
+    assert!(matches!(restore::run(args).await, Err(super::JobError::Store(_))));
 }
 
 #[tokio::test]

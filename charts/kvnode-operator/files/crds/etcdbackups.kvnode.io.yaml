@@ -103,6 +103,15 @@ spec:
                 - Retain
                 - Delete
                 type: string
+              drillEverySeconds:
+                description: |-
+                  Seconds between drills. A drill is a Job that restores the stored object into scratch space, and so shows that it is still
+                  there and whole. The first one follows the backup at once. Default: no drills.
+                format: int64
+                maximum: 31536000.0
+                minimum: 60.0
+                nullable: true
+                type: integer
               jobTemplate:
                 description: |-
                   What to change in the pods of this backup's Jobs, merged after the cluster's own `spec.jobTemplate`. The container
@@ -744,6 +753,27 @@ spec:
                 description: Full path of the stored object inside its store.
                 nullable: true
                 type: string
+              lastDrill:
+                description: The newest drill that has ended.
+                nullable: true
+                properties:
+                  error:
+                    description: Why the backup could not be restored. Absent if it could.
+                    maxLength: 1024
+                    nullable: true
+                    type: string
+                  lastPassedAt:
+                    description: "When the newest drill began that passed: this one, or one before it."
+                    format: date-time
+                    nullable: true
+                    type: string
+                  startedAt:
+                    description: When it began.
+                    format: date-time
+                    type: string
+                required:
+                - startedAt
+                type: object
               location:
                 description: URL of the stored object.
                 nullable: true

@@ -3,6 +3,7 @@
 //! An `EtcdBackup` is one Job; its result is the Job's termination message. Should that be lost, a second Job tells what
 //! is stored. An `EtcdBackupSchedule` makes `EtcdBackup`s by the clock and deletes those that newer verified ones replace.
 
+mod drill;
 mod retention;
 mod run;
 mod schedule;
@@ -40,6 +41,8 @@ pub struct ObservedBackup {
     pub job: Option<JobView>,
     /// Job `<backup>-verify`, likewise.
     pub verify_job: Option<JobView>,
+    /// Job `<backup>-drill`, likewise.
+    pub drill_job: Option<JobView>,
     /// Job `<backup>-delete`, likewise.
     pub delete_job: Option<JobView>,
     /// Kubernetes refused to make a Job because the whole namespace is being deleted.
@@ -64,7 +67,7 @@ pub enum FinalizerChange {
 pub struct BackupPlan {
     /// First: the finalizer.
     pub finalizer: FinalizerChange,
-    /// A Job to create if absent (the backup, or the deletion of its stored object). Never changed.
+    /// A Job to create if absent (the backup, a drill, or the deletion of its stored object). Never changed.
     pub job: Option<Job>,
     /// A Job to delete (UID precondition): one of a former spec, which the next pass makes anew, one that outlives its work, or
     /// one that cannot start while its backup is being deleted.

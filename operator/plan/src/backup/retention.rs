@@ -1,4 +1,5 @@
 //! Which backups of a schedule may go. The newest successful one never does, nor one that a cluster is to begin from.
+//! Where the schedule asks for drills, the one that has passed a drill last stays, too.
 //!
 //! Retention gives a backup up by a mark, and its stored object goes with it. A backup that is deleted without the mark
 //! keeps what it stored, unless its `deletionPolicy` says otherwise.
@@ -35,8 +36,17 @@ pub(super) fn expired<'a>(
         let key = backup.and_then(|b| b.status.as_ref()?.key.as_deref());
         needed.contains(expired.name.as_str()) || key.is_some_and(|key| needed.contains(key))
     };
-    list.retain(|expired| !is_needed(expired));
+    let proven = spec.drill_every_seconds.and_then(|_| passed_last(&backups));
+    list.retain(|expired| !is_needed(expired) && Some(&expired.uid) != proven);
     list
+}
+
+/// UID of the backup that has passed a drill last. A later drill of it may have failed only because the store was away.
+fn passed_last<'a>(backups: &[&'a EtcdBackup]) -> Option<&'a String> {
+    let staying = backups.iter().filter(|backup| backup.metadata.deletion_timestamp.is_none());
+    let passed =
+        staying.filter_map(|backup| Some((backup.last_drill()?.last_passed_at.as_ref()?.0, *backup)));
+    passed.max_by_key(|(at, backup)| (*at, scheduled_for(backup)))?.1.metadata.uid.as_ref()
 }
 
 /// Names of the backups, or keys of the stored objects, that clusters begin from and have not yet begun.

@@ -15,7 +15,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::{BackupPlan, BackupResult, FinalizerChange, JobRef, ObservedBackup};
+use super::{BackupPlan, BackupResult, FinalizerChange, JobRef, ObservedBackup, drill};
 use crate::failures::RETRIED;
 use crate::limits;
 use crate::observed::{JobActivity, JobOutcome, JobView, PodTrouble, has_finalizer};
@@ -29,10 +29,10 @@ use crate::validate::check_size;
 pub const TRY_AGAIN: &str = "; create another EtcdBackup to try again";
 
 /// Where a backup stands, with the words for it.
-struct Outcome {
+pub(super) struct Outcome {
     phase: BackupPhase,
-    reason: Reason,
-    message: String,
+    pub(super) reason: Reason,
+    pub(super) message: String,
 }
 
 impl Outcome {
@@ -77,6 +77,7 @@ pub fn plan_backup(observed: &ObservedBackup) -> BackupPlan {
         hold_for(&mut plan.status.conditions, plan.status.observed_generation);
         plan.recheck = limits::RECHECK_DONE;
         end_lingering_job(observed, &mut plan);
+        drill::plan(observed, &mut plan);
         return plan;
     }
     let outcome = match job(observed) {
@@ -127,7 +128,7 @@ fn name(observed: &ObservedBackup) -> String {
     observed.backup.metadata.name.clone().unwrap_or_default()
 }
 
-fn context(observed: &ObservedBackup) -> JobContext {
+pub(super) fn context(observed: &ObservedBackup) -> JobContext {
     let namespace = observed.backup.metadata.namespace.clone().unwrap_or_default();
     let names = ClusterNames::new(&namespace, &observed.backup.spec.cluster_ref.name);
     let uid = observed.backup.metadata.uid.clone().unwrap_or_default();
@@ -276,7 +277,7 @@ fn end(job: &JobView, status: &mut EtcdBackupStatus, now: Timestamp) {
     status.duration_seconds = job.started_at.map(|from| ended.as_second() - from.as_second());
 }
 
-fn running(job: &JobView, now: Timestamp) -> Outcome {
+pub(super) fn running(job: &JobView, now: Timestamp) -> Outcome {
     let name = &job.name;
     let running = |reason, message| Outcome { phase: BackupPhase::Running, reason, message };
     if let Some(refusal) = job.refused(now) {

@@ -226,6 +226,7 @@ pub fn of_schedule(
             service_account_name: spec.service_account_name.clone(),
             job_template: spec.job_template.clone(),
             timeout_seconds: spec.timeout_seconds,
+            drill_every_seconds: spec.drill_every_seconds,
             deletion_policy: spec.deletion_policy,
         },
         status: None,
@@ -283,6 +284,10 @@ fn healthy(observed: &ObservedSchedule, clock: Option<&Clock>) -> NewCondition {
         let message = format!("the newest backup, {name}, failed; see its conditions");
         return condition(ConditionStatus::False, Reason::BackupFailing, message);
     }
+    if let Some(failed) = failed_drill(observed) {
+        let message = format!("a drill could not restore backup {failed}; see its conditions");
+        return condition(ConditionStatus::False, Reason::DrillFailed, message);
+    }
     let succeeded =
         made(observed).filter(|b| b.phase() == BackupPhase::Succeeded).filter_map(completed).max();
     // From the younger of the two on there is something to wait for.
@@ -303,6 +308,13 @@ fn healthy(observed: &ObservedSchedule, clock: Option<&Clock>) -> NewCondition {
             condition(ConditionStatus::Unknown, Reason::NoBackupYet, "no backup has succeeded yet".to_owned())
         }
     }
+}
+
+/// The newest backup that has had a drill, if that failed and the schedule still asks for drills.
+fn failed_drill(observed: &ObservedSchedule) -> Option<&str> {
+    observed.schedule.spec.drill_every_seconds?;
+    let newest = made(observed).filter(|b| b.last_drill().is_some()).max_by_key(|b| scheduled_for(b))?;
+    newest.last_drill()?.error.as_ref().and(newest.metadata.name.as_deref())
 }
 
 fn degraded(ready: &NewCondition) -> NewCondition {

@@ -1,4 +1,4 @@
-//! The Jobs of one backup: the one that makes it, and the one that deletes its stored object.
+//! The Jobs of one backup: the one that makes it, its drills, and the one that deletes its stored object.
 
 use crds::names::{self, ClusterNames};
 use crds::{EtcdBackup, PodTemplatePatch};
@@ -6,6 +6,7 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::job::{self, SCRATCH_DIR, Tries, Work};
+use super::restore_job::{RestoreFrom, restoring};
 use super::statefulset::{Access, mount, secret_volume};
 use super::store::{StoreAccess, store_access};
 use super::{Component, NotAPod, controller, labels};
@@ -17,6 +18,8 @@ const TLS_DIR: &str = "/etc/kvnode/tls/operator";
 const RETRIES: i32 = 2;
 /// Deleting is tried longer: what is not deleted now is never deleted.
 const DELETE_RETRIES: i32 = 5;
+/// Room that a drill has for each copy of a small database: a data directory has a log besides.
+const DRILL_COPY_BYTES_MIN: i64 = 256 << 20;
 /// Seconds for a deletion in all.
 const DELETE_TIMEOUT_SECONDS: i64 = 600;
 
@@ -77,6 +80,20 @@ pub fn backup_job(
     job::add_scratch(&mut access, &cluster.storage, 1);
     let tries = Tries { retries: RETRIES, timeout_seconds: backup.spec.timeout_seconds };
     job_of(backup, names::backup_job(&backup_name(backup)), context, access, tries)
+}
+
+/// The Job that restores the stored object as for a new cluster, into space that goes with its pod.
+///
+/// # Errors
+/// If a template is not one of a pod.
+pub fn drill_job(backup: &EtcdBackup, stored: &RestoreFrom, context: &JobContext) -> Result<Job, NotAPod> {
+    let token = backup.metadata.uid.as_deref().unwrap_or_default();
+    let mut access = restoring(stored, &context.names, token);
+    let bytes = backup.status.as_ref().and_then(|status| status.total_size_bytes).unwrap_or_default();
+    // The download, the copy with the raised revision, and the data directory.
+    job::add_scratch(&mut access, &bytes.max(DRILL_COPY_BYTES_MIN).to_string(), 3);
+    let tries = Tries { retries: RETRIES, timeout_seconds: backup.spec.timeout_seconds };
+    job_of(backup, names::backup_drill_job(&backup_name(backup)), context, access, tries)
 }
 
 /// The Job that deletes the stored object.

@@ -23,7 +23,7 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference};
 
-pub use backup_job::{BackedUpCluster, JobContext, backup_job, delete_job};
+pub use backup_job::{BackedUpCluster, JobContext, backup_job, delete_job, drill_job};
 pub use certificate::requested_certificates;
 pub use identity::{RecordWrite, identity_config_map, record_write};
 pub use job::{JOB_CONTAINER, job_templates};

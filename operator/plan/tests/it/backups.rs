@@ -99,7 +99,7 @@ fn ready_world() -> World {
     world
 }
 
-fn observed() -> ObservedBackup {
+pub fn observed() -> ObservedBackup {
     let secrets = BTreeMap::from([
         ("s3-keys".to_owned(), secret(&["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"])),
         ("s3-ca".to_owned(), secret(&["ca.crt"])),
@@ -113,6 +113,7 @@ fn observed() -> ObservedBackup {
         secrets,
         job: None,
         verify_job: None,
+        drill_job: None,
         delete_job: None,
         namespace_terminating: false,
         refusal: None,
@@ -124,7 +125,7 @@ pub fn without_secrets(backup: EtcdBackup, now: Timestamp) -> EtcdBackupStatus {
     plan_backup(&ObservedBackup { backup, now, secrets: BTreeMap::new(), ..observed() }).status
 }
 
-fn job(outcome: JobOutcome, said: &str) -> JobView {
+pub fn job(outcome: JobOutcome, said: &str) -> JobView {
     JobView {
         name: "nightly-backup".into(),
         uid: "job".into(),

@@ -7,6 +7,7 @@ mod canary;
 mod certificates;
 mod contract;
 mod drains;
+mod drills;
 mod fencing;
 mod hibernation;
 mod kstatus;

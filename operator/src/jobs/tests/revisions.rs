@@ -12,7 +12,7 @@ async fn restored(snapshot: Vec<u8>) -> (Reader, Vec<u8>) {
     std::fs::write(dir.path().join("store/1.db"), snapshot).unwrap();
     let args = restore_args(&dir, "1.db");
     restore::run(args.clone()).await.unwrap();
-    let checkpoint = args.data_dir.join("member/snap/db");
+    let checkpoint = args.data_dir.unwrap().join("member/snap/db");
     (Reader::open(&RealDisk, &checkpoint).unwrap(), std::fs::read(checkpoint).unwrap())
 }
 
