@@ -303,3 +303,13 @@ pub async fn node_of(cluster: &Cluster, pod: &str) -> Result<String> {
 pub async fn volume_of(cluster: &Cluster, pod: &str) -> Result<String> {
     cluster.kubectl(&["get", "pvc", &format!("data-{pod}"), "-o", "jsonpath={.spec.volumeName}"]).await
 }
+
+/// Waits until a PersistentVolume is marked, stays, and serves no claim.
+pub async fn until_set_aside(cluster: &Cluster, volume: &str) -> Result<()> {
+    let fields = r"jsonpath={.metadata.labels.kvnode\.io/quarantined} {.spec.persistentVolumeReclaimPolicy} {.status.phase}";
+    until(&format!("volume {volume} to be set aside"), Duration::from_secs(30), async || {
+        let found = cluster.kubectl(&["get", "pv", volume, "-o", fields]).await?;
+        Ok(if found == "true Retain Released" { Seen::Done(()) } else { Seen::NotYet(found) })
+    })
+    .await
+}

@@ -15,6 +15,7 @@ pub mod manifests;
 pub mod member;
 pub mod operator;
 pub mod scenario;
+pub mod storage;
 pub mod store;
 pub mod trial;
 pub mod wait;

@@ -35,6 +35,11 @@ pub struct ClientTls(Arc<ClientConfig>);
 impl ClientTls {
     /// Reads `ca.crt`, `tls.crt` and `tls.key` of a Secret.
     pub async fn from_secret(secrets: &Api<Secret>, name: &str) -> Result<Self> {
+        Self::from_keys(secrets, name, ["ca.crt", "tls.crt", "tls.key"]).await
+    }
+
+    /// Reads a Secret that has these keys for the authority, the certificate and its key.
+    pub async fn from_keys(secrets: &Api<Secret>, name: &str, [ca, chain, key]: [&str; 3]) -> Result<Self> {
         let secret = secrets.get(name).await.with_context(|| format!("get Secret {name}"))?;
         let data = secret.data.unwrap_or_default();
         let part = |key: &str| {
@@ -42,9 +47,9 @@ impl ClientTls {
                 .map(|bytes| bytes.0.as_slice())
                 .with_context(|| format!("Secret {name} has no {key}"))
         };
-        let roots = roots(part("ca.crt")?)?;
-        let chain = CertificateDer::pem_slice_iter(part("tls.crt")?).collect::<Result<Vec<_>, _>>()?;
-        let key = PrivateKeyDer::from_pem_slice(part("tls.key")?).context("read tls.key")?;
+        let roots = roots(part(ca)?)?;
+        let chain = CertificateDer::pem_slice_iter(part(chain)?).collect::<Result<Vec<_>, _>>()?;
+        let key = PrivateKeyDer::from_pem_slice(part(key)?).context("read the key")?;
         let mut config =
             ClientConfig::builder().with_root_certificates(roots).with_client_auth_cert(chain, key)?;
         config.alpn_protocols = vec![b"h2".to_vec()];

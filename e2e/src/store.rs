@@ -40,6 +40,12 @@ pub async fn objects(scenario: &Scenario) -> Result<String> {
     scenario.kubectl(&["exec", "deployment/s3", "--", "find", &format!("/data/{BUCKET}"), "-type", "f"]).await
 }
 
+/// Changes one byte of a stored object behind the server's back.
+pub async fn damage(scenario: &Scenario, key: &str) -> Result<()> {
+    let write = format!("printf x | dd of=/data/{BUCKET}/{key} bs=1 seek=16 conv=notrunc");
+    scenario.kubectl(&["exec", "deployment/s3", "--", "sh", "-c", &write]).await.map(drop)
+}
+
 /// A Secret as users write it for an S3 store.
 pub fn credentials(name: &str, access: &str, secret: &str) -> String {
     format!(

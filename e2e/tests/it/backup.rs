@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use crds::EtcdBackup;
+use crds::{EtcdBackup, backup::EtcdBackupStatus};
 use e2e::{
     cluster::{Cluster, HEAL_LIMIT},
     manifests,
@@ -95,6 +95,35 @@ fn a_backup_with_wrong_credentials_says_so_and_one_with_the_right_ones_works() {
         wait_backup(scenario, "refused", "True").await?;
         Ok(())
     });
+}
+
+#[test]
+fn a_drill_finds_a_stored_object_that_was_damaged() {
+    Scenario::run("drill", async |scenario| {
+        let cluster = Cluster::applied(scenario, "core", 1).await?;
+        store::start(scenario).await?;
+        some_writes(&cluster).await?;
+        scenario
+            .apply(&format!("{}  drillEverySeconds: 60\n", backup("drilled", "core", store::CREDENTIALS)))
+            .await?;
+        let key = drill_ends(scenario, "DrillPassed").await?.key.context("it has stored an object")?;
+        store::damage(scenario, &key).await?;
+        let error = drill_ends(scenario, "DrillFailed").await?.last_drill.and_then(|drill| drill.error);
+        ensure!(error.as_ref().is_some_and(|error| error.contains("damaged")), "the drill says {error:?}");
+        Ok(())
+    });
+}
+
+async fn drill_ends(scenario: &Scenario, reason: &str) -> Result<EtcdBackupStatus> {
+    let backups: Api<EtcdBackup> = scenario.api();
+    until(&format!("a drill to end with {reason}"), 2 * BACKUP_LIMIT, async || {
+        let status = backups.get("drilled").await?.status.unwrap_or_default();
+        Ok(match status.conditions.iter().any(|condition| condition.reason == reason) {
+            true => Seen::Done(status),
+            false => Seen::NotYet(format!("{:?}", status.conditions)),
+        })
+    })
+    .await
 }
 
 async fn some_writes(cluster: &Cluster) -> Result<Report> {

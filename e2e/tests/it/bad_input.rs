@@ -6,6 +6,7 @@ use e2e::{
     cluster::{Cluster, HEAL_LIMIT},
     manifests,
     scenario::Scenario,
+    storage::Class,
     wait::{Seen, until},
 };
 use kube::Api;
@@ -60,27 +61,11 @@ fn a_missing_storage_class_is_a_condition_that_heals() {
         let cluster = Cluster::named(scenario, "core", 1);
         let condition = cluster.wait_condition("Degraded", "True", CONDITION_LIMIT).await?;
         ensure!(condition.message.contains("e2e-later"), "the condition says: {}", condition.message);
-        let healed = heal_storage_class(scenario, &cluster).await;
-        scenario.kubectl(&["delete", "storageclass", "e2e-later", "--ignore-not-found"]).await?;
+        let class = Class::like_the_default(scenario, "e2e-later").await?;
+        let healed = cluster.wait_ready(HEAL_LIMIT).await;
+        class.remove().await?;
         healed
     });
-}
-
-async fn heal_storage_class(scenario: &Scenario, cluster: &Cluster) -> Result<()> {
-    let query = "jsonpath={.items[?(@.metadata.annotations.storageclass\\.kubernetes\\.io/is-default-class==\"true\")].provisioner}";
-    let provisioner = scenario.kubectl(&["get", "storageclass", "-o", query]).await?;
-    scenario
-        .apply(&format!(
-            "apiVersion: storage.k8s.io/v1
-kind: StorageClass
-metadata:
-  name: e2e-later
-provisioner: {provisioner}
-volumeBindingMode: WaitForFirstConsumer
-"
-        ))
-        .await?;
-    cluster.wait_ready(HEAL_LIMIT).await
 }
 
 #[test]

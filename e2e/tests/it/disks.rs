@@ -1,6 +1,7 @@
 use anyhow::{Context, Result, ensure};
 use e2e::{
     cluster::Cluster,
+    disk::{Contents, Disk, Process},
     fault::{self, MemberFault},
     scenario::Scenario,
     trial::Trial,
@@ -162,6 +163,25 @@ fn a_disk_of_another_cluster_is_refused_and_the_member_replaced() {
         ensure!(other.cluster.id().await? == other_id, "other is another cluster now");
         trial.end().await?;
         other.end().await?;
+        Ok(())
+    });
+}
+
+#[test]
+fn with_a_policy_a_cluster_goes_on_by_itself_after_two_disks_were_emptied() {
+    Scenario::run("unattended", async |scenario| {
+        let cluster = Cluster::applied_with(scenario, "core", 3, &["recoverAfterSeconds: 10"]).await?;
+        let mut trial = Trial::on(scenario, cluster.clone(), Connections::Kept).await?;
+        // The survivor leads until the quorum is lost, so its log has every write that was acknowledged.
+        fault::operate_with(&cluster, "lead", "MoveLeader", &["member: core-0"]).await?;
+        let (one, other) = (Disk::of(scenario, "core-1").await?, Disk::of(scenario, "core-2").await?);
+        let empty = async |disk: Disk| disk.change(Contents::Nothing, Process::Killed).await;
+        tokio::try_join!(empty(one), empty(other))?;
+        cluster.wait_condition("Available", "False", e2e::cluster::HEAL_LIMIT).await?;
+        trial.heals().await?;
+        let outcome = ["get", "configmap", "core-identity", "-o", "jsonpath={.data.recoveryOutcome}"];
+        ensure!(cluster.kubectl(&outcome).await? == "alone", "it healed in another way");
+        trial.end().await?;
         Ok(())
     });
 }

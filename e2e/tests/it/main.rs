@@ -23,6 +23,7 @@ mod pods;
 mod rolls;
 mod scale;
 mod space;
+mod storage;
 mod tls;
 mod upgrades;
 mod users;

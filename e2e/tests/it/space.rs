@@ -79,7 +79,7 @@ fn memory_of(mebibytes: i64) -> String {
     serde_json::json!({"resources": {"requests": memory, "limits": memory}}).to_string()
 }
 
-fn megabyte(key: &str) -> PutRequest {
+pub(crate) fn megabyte(key: &str) -> PutRequest {
     PutRequest { key: key.to_owned().into(), value: vec![b'x'; 1 << 20].into(), ..Default::default() }
 }
 

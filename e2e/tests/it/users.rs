@@ -29,6 +29,13 @@ metadata: { name: tenants }
 spec: { clusterRef: { name: core }, layout: Kamaji, admin: true }
 ";
 
+const HYPERSHIFT: &str = "\
+apiVersion: kvnode.io/v1alpha1
+kind: EtcdUser
+metadata: { name: hosted }
+spec: { clusterRef: { name: core }, layout: HyperShift, admin: true }
+";
+
 /// What a tenant of Kamaji is called: its user, its role and the folder of its keys.
 const TENANT: &str = "shop";
 
@@ -89,6 +96,7 @@ fn a_user_writes_its_own_keys_alone_and_none_once_it_is_deleted() {
         scenario.kubectl(&["delete", "etcduser", "orders", "--timeout=60s"]).await?;
         let answer = put(&member, "/orders/1", None).await?;
         ensure!(answer == Code::PermissionDenied, "the user is gone, and a write ended with {answer:?}");
+        hypershift_finds_its_files(&cluster).await?;
         kamaji_has_a_tenant(scenario, &cluster).await
     });
 }
@@ -126,6 +134,18 @@ fn authentication_is_switched_on_and_off_under_writes_and_locks_no_client_out() 
         );
         outcome.kept_serving()
     });
+}
+
+/// The keys that HyperShift reads for an unmanaged etcd are all that a client needs.
+async fn hypershift_finds_its_files(cluster: &Cluster) -> Result<()> {
+    cluster.apply(HYPERSHIFT).await?;
+    cluster.kubectl(&["wait", "--for=condition=Ready", "etcduser/hosted", "--timeout=60s"]).await?;
+    let keys = ["etcd-client-ca.crt", "etcd-client.crt", "etcd-client.key"];
+    let tls = ClientTls::from_keys(&cluster.secrets, "hosted-etcd", keys).await?;
+    let member = Member::connect(&cluster.pods, &cluster.pods.get("core-0").await?, &tls).await?;
+    let answer = put(&member, "/kubernetes.io/pods/a", None).await?;
+    ensure!(answer == Code::Ok, "a write with HyperShift's files ended with {answer:?}");
+    Ok(())
 }
 
 /// The life of a tenant in the calls that Kamaji makes, with nothing but the Secret that its `DataStore` names.

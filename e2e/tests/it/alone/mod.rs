@@ -5,3 +5,4 @@ mod nodes;
 mod quorum;
 mod ready;
 mod releases;
+mod zones;

@@ -77,7 +77,7 @@ fn a_cluster_whose_quorum_is_lost_for_good_goes_on_from_one_member() {
         let before = recovery(&cluster, "evidence.members[0].revision", |found| !found.is_empty()).await?;
         fools_no_client(&cluster, before.parse().context("read the survivor's revision")?).await?;
         for volume in &volumes {
-            is_set_aside(&cluster, volume).await?;
+            fault::until_set_aside(&cluster, volume).await?;
         }
         trial.end().await?;
         Ok(())
@@ -123,14 +123,4 @@ async fn fools_no_client(cluster: &Cluster, before: i64) -> Result<()> {
         "a watcher that has seen revision {before} is told {told:?}"
     );
     Ok(())
-}
-
-/// Waits until a PersistentVolume is marked, stays, and serves no claim.
-async fn is_set_aside(cluster: &Cluster, volume: &str) -> Result<()> {
-    let fields = r"jsonpath={.metadata.labels.kvnode\.io/quarantined} {.spec.persistentVolumeReclaimPolicy} {.status.phase}";
-    until(&format!("volume {volume} to be set aside"), Duration::from_secs(30), async || {
-        let found = cluster.kubectl(&["get", "pv", volume, "-o", fields]).await?;
-        Ok(if found == "true Retain Released" { Seen::Done(()) } else { Seen::NotYet(found) })
-    })
-    .await
 }
