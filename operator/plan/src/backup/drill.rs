@@ -17,7 +17,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::run::{context, running};
+use super::run::{await_job, context};
 use super::{BackupPlan, JobRef, ObservedBackup};
 use crate::limits;
 use crate::observed::{JobOutcome, JobView};
@@ -36,7 +36,9 @@ pub(super) fn plan(observed: &ObservedBackup, plan: &mut BackupPlan) {
         match job.outcome {
             _ if job.terminating => {}
             _ if is_told || every.is_none() => plan.unwanted_job = Some(JobRef::to(job)),
-            JobOutcome::Running => await_job(observed, &stored, job, plan),
+            JobOutcome::Running => {
+                await_job(job, wanted_job(observed, &stored).ok().as_ref(), observed.now, plan);
+            }
             JobOutcome::Succeeded => tell(observed, plan, began(job, observed), None),
             JobOutcome::Failed => tell(observed, plan, began(job, observed), Some(&job.error())),
         }
@@ -79,17 +81,6 @@ fn wanted_job(observed: &ObservedBackup, stored: &RestoreFrom) -> Result<Job, St
     }
     drill_job(&observed.backup, stored, &context(observed))
         .map_err(|error| format!("spec.jobTemplate: {error}"))
-}
-
-/// Tells what keeps the Job from its work, and has it made anew when its template is corrected.
-fn await_job(observed: &ObservedBackup, stored: &RestoreFrom, job: &JobView, plan: &mut BackupPlan) {
-    if wanted_job(observed, stored).is_ok_and(|wanted| job.is_outdated(&wanted)) {
-        plan.unwanted_job = Some(JobRef::to(job));
-    }
-    let outcome = running(job, observed.now);
-    if outcome.reason != Reason::Running {
-        degrade(observed, plan, ConditionStatus::True, outcome.reason, outcome.message);
-    }
 }
 
 fn tell(observed: &ObservedBackup, plan: &mut BackupPlan, began: Timestamp, error: Option<&str>) {

@@ -29,10 +29,10 @@ use crate::validate::check_size;
 pub const TRY_AGAIN: &str = "; create another EtcdBackup to try again";
 
 /// Where a backup stands, with the words for it.
-pub(super) struct Outcome {
+struct Outcome {
     phase: BackupPhase,
-    pub(super) reason: Reason,
-    pub(super) message: String,
+    reason: Reason,
+    message: String,
 }
 
 impl Outcome {
@@ -277,7 +277,7 @@ fn end(job: &JobView, status: &mut EtcdBackupStatus, now: Timestamp) {
     status.duration_seconds = job.started_at.map(|from| ended.as_second() - from.as_second());
 }
 
-pub(super) fn running(job: &JobView, now: Timestamp) -> Outcome {
+fn running(job: &JobView, now: Timestamp) -> Outcome {
     let name = &job.name;
     let running = |reason, message| Outcome { phase: BackupPhase::Running, reason, message };
     if let Some(refusal) = job.refused(now) {
@@ -418,7 +418,7 @@ fn delete(observed: &ObservedBackup, plan: &mut BackupPlan) {
         }
         (None, Err(message)) => Some(message),
         (Some(job), wanted) => match job.outcome {
-            JobOutcome::Running => return await_deletion(job, wanted.ok().as_ref(), observed.now, plan),
+            JobOutcome::Running => return await_job(job, wanted.ok().as_ref(), observed.now, plan),
             JobOutcome::Succeeded => None,
             JobOutcome::Failed => Some(job.error()),
         },
@@ -442,8 +442,8 @@ fn delete(observed: &ObservedBackup, plan: &mut BackupPlan) {
     }
 }
 
-/// Tells what keeps the Job that deletes from its work, and has it made anew when its template is corrected.
-fn await_deletion(job: &JobView, wanted: Option<&Job>, now: Timestamp, plan: &mut BackupPlan) {
+/// Tells what keeps the Job of a drill or of a deletion from its work, and has it made anew when its template is corrected.
+pub(super) fn await_job(job: &JobView, wanted: Option<&Job>, now: Timestamp, plan: &mut BackupPlan) {
     plan.recheck = limits::RECHECK_REST;
     if !job.terminating && wanted.is_some_and(|wanted| job.is_outdated(wanted)) {
         plan.unwanted_job = Some(JobRef::to(job));
