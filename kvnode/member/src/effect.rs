@@ -1,6 +1,6 @@
 //! What the parts of a member want done, and the one place where it is done.
 
-use std::{collections::BTreeMap, sync::atomic::Ordering, time::Instant};
+use std::{collections::BTreeMap, sync::atomic::Ordering};
 
 use bytes::Bytes;
 use kvnode_mvcc::{Batch, KeyHash, LeaseChange, MemberId, View, auth::AuthChange};
@@ -13,8 +13,9 @@ use super::{
     applier::ApplyJob,
     checkpoint::{CheckpointJob, CheckpointWaiter},
     hashes::HashJob,
-    inbox::{AppliedChange, Control, Proposal, ReadWaiter},
+    inbox::{AppliedChange, Control, Proposal},
     log_writer::LogJob,
+    reads::ReadWaiter,
     shared::Leadership,
     stop::StopReason,
     waiters::Answer,
@@ -34,8 +35,8 @@ pub(crate) enum Effect {
     Demoted {
         term: u64,
     },
-    /// Raft ticked in time.
-    Ticked(Instant),
+    /// Raft ticked.
+    Ticked,
     /// What is known of peers' disks.
     Promises(BTreeMap<MemberId, Promise>),
     /// Messages, each to its `to`.
@@ -133,10 +134,7 @@ impl<R: Runtime> LocalMember<R> {
                 shared.leadership.send_replace(now);
             }
             Effect::Demoted { term } => shared.leases.demote(term),
-            Effect::Ticked(at) => {
-                *shared.raft.ticked.lock() = Some(at);
-                shared.log.look();
-            }
+            Effect::Ticked => shared.log.look(),
             Effect::Promises(known) => *shared.raft.promises.lock() = known,
             Effect::Send(messages) => self.transport.send(messages),
             Effect::Proposed { term, batch } => shared.waiters.proposed(&batch, term),

@@ -17,6 +17,7 @@ use super::{
     inbox::{Call, Control, Full, Proposal, ProposalBody},
     limits,
     outside::{Colleagues, Runtime, Transport, within},
+    reads::{Awaits, ReadWaiter},
     shared::{Leadership, SharedRef},
     stop::StopReason,
     waiters::ForgetOnDrop,
@@ -165,6 +166,11 @@ impl<R: Runtime> LocalMember<R> {
     /// # Errors
     /// [`MemberError::LeaderChanged`] (ask again), [`MemberError::Timeout`], [`MemberError::Stopped`].
     pub async fn linearize(&self) -> Result<(), MemberError> {
+        self.round(Awaits::State).await
+    }
+
+    /// Takes part in the next round of reads.
+    pub(super) async fn round(&self, awaits: Awaits) -> Result<(), MemberError> {
         if self.shared.stopper.is_stopping() {
             return Err(MemberError::Stopped);
         }
@@ -172,7 +178,7 @@ impl<R: Runtime> LocalMember<R> {
         if self.shared.raft.alone.load(Ordering::Acquire) && self.shared.apply_gap() == 0 {
             return Ok(());
         }
-        let (waiter, wait) = tokio::sync::oneshot::channel();
+        let (waiter, wait) = ReadWaiter::new(awaits);
         self.gather(self.shared.inbox.read(waiter)).await?;
         match within(&self.runtime, self.shared.settings.request_timeout, wait).await {
             Some(Ok(outcome)) => outcome,

@@ -7,8 +7,9 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
 use super::{
-    MemberError, limits,
+    limits,
     machine::{Arrivals, Wait},
+    reads::ReadWaiter,
 };
 
 /// A request on its way into the log.
@@ -57,9 +58,6 @@ pub(crate) struct AppliedChange {
     pub(crate) index: u64,
     pub(crate) change: raftpb::ConfChange,
 }
-
-/// A read that waits for its index.
-pub(crate) type ReadWaiter = oneshot::Sender<Result<(), MemberError>>;
 
 /// What arrived since the last look.
 #[derive(Default)]
@@ -275,7 +273,7 @@ mod tests {
     #[test]
     fn requests_that_come_together_wake_the_driver_once() {
         let (inbox, mut taken) = (Inbox::default(), Inbound::default());
-        let read = || inbox.read(oneshot::channel().0).expect("room");
+        let read = || inbox.read(ReadWaiter::new(crate::reads::Awaits::State).0).expect("room");
         let (first, second) = (read(), read());
         assert!(first.is_some() && second.is_none() && inbox.is_empty());
         drop(first);

@@ -2,6 +2,11 @@
 //!
 //! Only a leader decides, and only after it applied everything from before its term. Before it revokes anything it makes
 //! sure once more that it still leads: a process that was paused must not revoke what another leader kept alive.
+//!
+//! A renewal is safe without a round of messages for a while after one. The next leader is elected after that round began, and it
+//! gives every lease an election timeout more than its time. (etcd trusts a leader that has ticked lately, and a leader that
+//! comes back from a pause then promises time that the next one does not give.) This holds if the next leader is a kvnode with at
+//! least half the election timeout, and if the monotonic clock runs on during the pause.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +23,7 @@ use kvnode_raft::Role;
 use parking_lot::Mutex;
 use tracing::{debug, warn};
 
-use super::{LocalMember, MemberError, Runtime, limits};
+use super::{LocalMember, MemberError, Runtime, limits, reads::Awaits};
 
 /// How often the leader looks for leases that ran out (etcd's `defaultLeaseRevokeRate` loop).
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -31,9 +36,6 @@ const REVOCATIONS: usize = 16;
 
 /// Checkpoints of leases in one request (etcd's `maxLeaseCheckpointBatchSize`).
 const CHECKPOINTS_AT_ONCE: usize = 1000;
-
-/// A leader that has not ticked for so many ticks asks the others whether it leads before it renews (etcd's `isActive`).
-const TICKS_MISSED: u32 = 3;
 
 /// How often a renewal looks again whether an expired lease is revoked.
 const EXPIRED_LOOK: Duration = Duration::from_millis(50);
@@ -54,6 +56,8 @@ pub(crate) struct LeaderLeases {
     inner: Mutex<Inner>,
     epoch: Instant,
     checkpointing: LeaseCheckpointing,
+    /// Held while remaining times are written down, so that they reach the log in the order in which they were decided.
+    writing: futures::lock::Mutex<()>,
 }
 
 struct Inner {
@@ -61,13 +65,15 @@ struct Inner {
     /// The newest term in which this member led and does so no more. The applier reaches the first entry of a term in its own
     /// time: leadership may be over by then.
     over: u64,
+    /// When the newest round began in which a quorum confirmed this member as its leader.
+    confirmed: Option<Instant>,
 }
 
 impl LeaderLeases {
     /// The time counts from `epoch`.
     pub(crate) fn new(leases: Vec<Lease>, checkpointing: LeaseCheckpointing, epoch: Instant) -> Self {
-        let inner = Mutex::new(Inner { clock: LeaseClock::new(leases, checkpointing), over: 0 });
-        Self { inner, epoch, checkpointing }
+        let inner = Inner { clock: LeaseClock::new(leases, checkpointing), over: 0, confirmed: None };
+        Self { inner: Mutex::new(inner), epoch, checkpointing, writing: futures::lock::Mutex::default() }
     }
 
     /// Does something with the clock, which is told the time in its own terms.
@@ -115,9 +121,10 @@ impl LeaderLeases {
 pub(super) async fn drive<R: Runtime>(member: LocalMember<R>) {
     loop {
         let began = member.runtime.now();
-        if member.shared.leader().role == Role::Leader {
+        let leadership = member.shared.leader();
+        if leadership.role == Role::Leader {
             member.revoke_expired().await;
-            member.checkpoint_leases().await;
+            member.checkpoint_leases(leadership.term).await;
         }
         let took = member.runtime.now().saturating_duration_since(began);
         member.runtime.sleep(EXPIRY_INTERVAL.saturating_sub(took)).await;
@@ -130,7 +137,7 @@ impl<R: Runtime> LocalMember<R> {
         if leases.at(now, |clock, now| clock.next_due().is_none_or(|due| due > now)) {
             return;
         }
-        let term = match self.confirm_leadership().await {
+        let term = match self.confirm_leadership(Awaits::State).await {
             Ok(term) => term,
             Err(e) => {
                 debug!(error = %e, "leases are not revoked: leadership is not confirmed");
@@ -165,44 +172,51 @@ impl<R: Runtime> LocalMember<R> {
         RequestHeader { id: 0, username: own.user.to_owned(), auth_revision: own.auth_revision }
     }
 
-    async fn checkpoint_leases(&self) {
+    async fn checkpoint_leases(&self, term: u64) {
+        let _writing = self.shared.leases.writing.lock().await;
         let due = |clock: &mut LeaseClock, now| clock.due_checkpoints(now, CHECKPOINTS_AT_ONCE);
         let due = self.shared.leases.at(self.runtime.now(), due);
         if !due.is_empty()
-            && let Err(e) = self.write_checkpoints(due).await
+            && let Err(e) = self.write_checkpoints(term, due).await
         {
             warn!(error = %e, "failed to write down remaining lease times");
         }
     }
 
-    async fn write_checkpoints(&self, checkpoints: Vec<LeaseCheckpoint>) -> Result<(), MemberError> {
-        self.propose(Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints })).await.map(drop)
+    /// Only in `term`: the next leader may have renewed these leases.
+    async fn write_checkpoints(
+        &self,
+        term: u64,
+        checkpoints: Vec<LeaseCheckpoint>,
+    ) -> Result<(), MemberError> {
+        let command = Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
+        self.propose_in(Some(term), command.into()).await.map(drop)
     }
 
-    /// A round of messages that only a leader of the newest term gets through. Returns that term, once everything is applied
-    /// that was committed before.
-    pub(super) async fn confirm_leadership(&self) -> Result<u64, MemberError> {
-        let before = self.shared.leader();
+    /// A round of messages that only a leader of the newest term gets through. Returns that term.
+    pub(super) async fn confirm_leadership(&self, awaits: Awaits) -> Result<u64, MemberError> {
+        let (before, began) = (self.shared.leader(), self.runtime.now());
         let lost = |e: MemberError| if e == MemberError::LeaderChanged { MemberError::NotLeader } else { e };
-        self.linearize().await.map_err(lost)?;
+        self.round(awaits).await.map_err(lost)?;
         let after = self.shared.leader();
-        if after.role == Role::Leader && after.term == before.term {
-            Ok(after.term)
-        } else {
-            Err(MemberError::NotLeader)
+        if after.role != Role::Leader || after.term != before.term {
+            return Err(MemberError::NotLeader);
         }
+        let confirmed = &mut self.shared.leases.inner.lock().confirmed;
+        *confirmed = Some(began).max(*confirmed);
+        Ok(after.term)
     }
 
-    /// Asks the others only if this member may have slept through the end of its leadership (etcd's `ensureLeadership`).
+    /// Asks the others unless they confirmed this member lately. Half of what the next leader adds is left for clocks that differ.
     async fn ensure_leadership(&self) -> Result<(), MemberError> {
-        let (ticked, now) = (*self.shared.raft.ticked.lock(), self.runtime.now());
-        let lately = |at| now.saturating_duration_since(at) < TICKS_MISSED * self.shared.settings.tick;
-        if ticked.is_some_and(lately) { Ok(()) } else { self.decides().await }
+        let (confirmed, now) = (self.shared.leases.inner.lock().confirmed, self.runtime.now());
+        let lately = |at| now.saturating_duration_since(at) < self.shared.settings.election_timeout / 2;
+        if confirmed.is_some_and(lately) { Ok(()) } else { self.decides(Awaits::Quorum).await }
     }
 
-    /// Asks the others whether this member still decides about leases. Its state then has all that was committed before.
-    async fn decides(&self) -> Result<(), MemberError> {
-        self.confirm_leadership().await.map(drop).map_err(|e| {
+    /// Asks the others whether this member still decides about leases.
+    async fn decides(&self, awaits: Awaits) -> Result<(), MemberError> {
+        self.confirm_leadership(awaits).await.map(drop).map_err(|e| {
             debug!(error = %e, "nothing is said of a lease here: leadership is not confirmed");
             if e == MemberError::Stopped { e } else { MemberError::NotLeader }
         })
@@ -272,7 +286,7 @@ impl<R: Runtime> LocalMember<R> {
         // One that is known needs no waiting. One that is not may be committed and not applied, or the next leader granted it,
         // of which a leader that is cut off hears last. (etcd calls it unknown then.)
         if leases.at(self.runtime.now(), |clock, now| clock.remaining(id, now)).is_none() {
-            self.decides().await?;
+            self.decides(Awaits::State).await?;
         }
         loop {
             match leases.at(self.runtime.now(), |clock, now| clock.renew(id, now)) {
@@ -281,7 +295,9 @@ impl<R: Runtime> LocalMember<R> {
                     return Ok(ttl_seconds);
                 }
                 Err(RenewError::Checkpointed) => {
-                    self.write_checkpoints(vec![LeaseCheckpoint { id: id.0, remaining_ttl: 0 }]).await?;
+                    let _writing = leases.writing.lock().await;
+                    let forgotten = vec![LeaseCheckpoint { id: id.0, remaining_ttl: 0 }];
+                    self.write_checkpoints(self.shared.leader().term, forgotten).await?;
                 }
                 Err(RenewError::NotPrimary) => return Err(MemberError::NotLeader),
                 Err(RenewError::NotFound) => return Err(MemberError::LeaseNotFound),
@@ -320,7 +336,7 @@ impl<R: Runtime> LocalMember<R> {
         match self.time_to_live_known(id) {
             // As in a renewal: the next leader may know better.
             Err(MemberError::LeaseNotFound) => {
-                self.decides().await?;
+                self.decides(Awaits::State).await?;
                 self.time_to_live_known(id)
             }
             known => known,
@@ -370,7 +386,6 @@ mod tests {
     };
 
     const LEASE: LeaseId = LeaseId(7);
-    const TICK: Duration = Duration::from_secs(1);
 
     /// A leader, for all it knows, that has granted a lease of 60 s.
     fn leader() -> LocalMember<Still> {
@@ -378,7 +393,7 @@ mod tests {
     }
 
     fn leader_with(ttl_seconds: i64) -> LocalMember<Still> {
-        let member = testing::member(testing::shared_with(|settings| settings.tick = TICK));
+        let member = testing::member(testing::shared());
         let leads = Leadership { leader: testing::MEMBER, term: 2, role: Role::Leader, since: None };
         member.shared.leadership.send_replace(leads);
         let lease = Lease { id: LEASE, ttl_seconds, remaining_ttl_seconds: 0 };
@@ -397,26 +412,28 @@ mod tests {
             let mut inbound = Inbound::default();
             member.shared.inbox.take(&mut inbound, Wait::Not);
             let read = inbound.reads.pop().expect("the call asks whether this member leads");
-            read.send(answer).expect("and waits");
+            read.answer(answer);
         };
         block_on(join(call, raft)).0
     }
 
     #[test]
-    fn a_leader_that_may_have_slept_asks_the_others_before_it_renews() {
+    fn a_leader_that_was_not_confirmed_lately_asks_the_others_before_it_renews() {
         let member = leader();
-        let ticked = |at| *member.shared.raft.ticked.lock() = at;
-        ticked(Some(testing::begin()));
-        assert_eq!(block_on(member.renew_here(LEASE)), Ok(60), "it ticks: no other member was asked");
-        for slept in [None, testing::begin().checked_sub(TICKS_MISSED * TICK)] {
-            ticked(slept);
+        for confirmed in [None, testing::begin().checked_sub(member.shared.settings.election_timeout / 2)] {
+            member.shared.leases.inner.lock().confirmed = confirmed;
             for (answer, expected) in [
-                (Ok(()), Ok(60)),
                 (Err(MemberError::LeaderChanged), Err(MemberError::NotLeader)),
                 (Err(MemberError::Stopped), Err(MemberError::Stopped)),
+                (Ok(()), Ok(60)),
             ] {
                 assert_eq!(asking(&member, answer, member.renew_here(LEASE)), expected);
             }
+            assert_eq!(
+                member.renew_here(LEASE).now_or_never(),
+                Some(Ok(60)),
+                "the round serves this one too"
+            );
         }
     }
 
@@ -424,7 +441,7 @@ mod tests {
     #[test]
     fn a_leader_that_does_not_know_a_lease_asks_the_others_before_it_says_so() {
         let member = leader();
-        *member.shared.raft.ticked.lock() = Some(testing::begin());
+        member.shared.leases.inner.lock().confirmed = Some(testing::begin());
         let unknown = LeaseId(8);
         for (answer, expected) in
             [(Ok(()), MemberError::LeaseNotFound), (Err(MemberError::LeaderChanged), MemberError::NotLeader)]
@@ -443,7 +460,7 @@ mod tests {
         assert_eq!((&mut revoking).now_or_never(), None);
         let mut inbound = Inbound::default();
         member.shared.inbox.take(&mut inbound, Wait::Not);
-        inbound.reads.pop().expect("it asks whether this member leads").send(Ok(())).expect("and waits");
+        inbound.reads.pop().expect("it asks whether this member leads").answer(Ok(()));
         assert_eq!((&mut revoking).now_or_never(), None);
         member.shared.inbox.take(&mut inbound, Wait::Not);
         assert_eq!(inbound.proposals.pop().expect("the revocation").only_in_term, Some(2));

@@ -14,7 +14,8 @@
 //! Each part is a plain struct that alone owns what it works on. Its only method of work is [`machine::Machine::step`]: the
 //! part is given what has arrived and the time, and answers with [`effect::Effect`]s, in the order in which they have to
 //! happen. A step reads what the parts share ([`shared::Shared`]); whatever others can see changes when an effect is
-//! performed, and [`LocalMember::perform`] is the one place that does so.
+//! performed, and [`LocalMember::perform`] is the one place that does so. The one exception is the state that readers see: the
+//! applier shows it at the end of its step, before any effect that tells of it.
 //!
 //! | part | owns | is given | its effects |
 //! |---|---|---|---|
@@ -49,7 +50,7 @@
 //! 5. Raft knows a membership change before the entry counts as applied.
 //! 6. The log is told of a checkpoint when its file is durable, and only then gives up older segments.
 //!
-//! This crate decides neither what a request means (the state machine does) nor who may make it (the services do). Read next:
+//! This crate decides neither what a request means nor who may make it: the state machine does. Read next:
 //! [`LocalMember`], then [`Prepared`], which puts one together, then [`raft_driver`].
 
 #![warn(clippy::missing_errors_doc)]

@@ -93,7 +93,7 @@ pub const SCRUB_KEYS: usize = 250;
 /// as handing leadership over and letting clients go come before it.
 pub const LAST_CHECKPOINT: Duration = Duration::from_secs(10);
 
-/// How long a renewal waits for an index to be applied, and a promotion for the learner's first answer to a new leader (etcd's
+/// How long a question about a lease waits for an index to be applied, and a promotion for the learner's first answer to a new leader (etcd's
 /// `applyTimeout`).
 pub const WAIT_APPLIED: Duration = Duration::from_secs(1);
 

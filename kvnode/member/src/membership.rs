@@ -23,6 +23,7 @@ use super::{
     inbox::{Control, ProposalBody},
     limits,
     outside::within,
+    reads::Awaits,
 };
 
 /// How a member is added.
@@ -127,7 +128,7 @@ impl<R: Runtime> LocalMember<R> {
             return Err(MemberError::NotLeader);
         }
         // A new leader may not have applied yet that the learner was added.
-        self.confirm_leadership().await?;
+        self.confirm_leadership(Awaits::State).await?;
         let member = self.reader().view().member(id).ok_or(MemberError::MemberNotFound)?;
         if !member.is_learner {
             return Err(MemberError::NotLearner);
@@ -342,7 +343,7 @@ mod tests {
             member.shared.inbox.take(&mut inbound, Wait::Not);
             for read in inbound.reads.drain(..) {
                 drop(store.publish());
-                read.send(Ok(())).expect("the call waits");
+                read.answer(Ok(()));
             }
             for control in inbound.controls.drain(..) {
                 if let Control::Status(answer) = control {

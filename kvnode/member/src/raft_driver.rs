@@ -329,10 +329,7 @@ impl RaftDriver {
         self.fail_lost(effects);
         self.note_promises(effects);
         self.leave_if_removed(effects);
-        // Not after a pause: another member may lead since then, and what it sent may still be on its way.
-        if late <= 2 * tick {
-            effects.push_back(Effect::Ticked(now));
-        }
+        effects.push_back(Effect::Ticked);
         self.retry_held = true;
     }
 

@@ -9,7 +9,39 @@ use kvnode_raft::{ReadIndex, ReadState};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::{MemberError, effect::Effect, inbox::ReadWaiter, limits, machine::Effects};
+use super::{MemberError, effect::Effect, limits, machine::Effects};
+
+/// What a caller needs of a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Awaits {
+    /// Only that a quorum has confirmed the leader. A slow applier does not hold this up.
+    Quorum,
+    /// Also that this member has applied all that was committed.
+    State,
+}
+
+/// A caller that waits for a round.
+pub(crate) struct ReadWaiter {
+    answer: oneshot::Sender<Result<(), MemberError>>,
+    awaits: Awaits,
+}
+
+impl ReadWaiter {
+    /// The waiter, and where its caller hears the answer.
+    pub(crate) fn new(awaits: Awaits) -> (Self, oneshot::Receiver<Result<(), MemberError>>) {
+        let (answer, wait) = oneshot::channel();
+        (Self { answer, awaits }, wait)
+    }
+
+    /// A caller that is gone needs no answer.
+    pub(crate) fn answer(self, outcome: Result<(), MemberError>) {
+        let _ = self.answer.send(outcome);
+    }
+
+    fn is_closed(&self) -> bool {
+        self.answer.is_closed()
+    }
+}
 
 /// The raft driver's side: which reads wait for which confirmation.
 #[derive(Default)]
@@ -103,26 +135,24 @@ struct AppliedInner {
 
 impl AppliedWaiters {
     /// Lets reads go at once if their index is applied, else when it is. Those that have none are told why.
-    pub(crate) fn confirmed(&self, outcome: Result<u64, MemberError>, waiters: Vec<ReadWaiter>) {
-        let outcome = match outcome {
-            Ok(index) => {
-                let mut inner = self.inner.lock();
-                if inner.applied < index {
-                    if !inner.over {
-                        inner.waiting.entry(index).or_default().extend(waiters);
-                    }
-                    return;
+    pub(crate) fn confirmed(&self, outcome: Result<u64, MemberError>, mut waiters: Vec<ReadWaiter>) {
+        if let Ok(index) = outcome {
+            let mut inner = self.inner.lock();
+            if inner.applied < index {
+                let later = waiters.extract_if(.., |waiter| waiter.awaits == Awaits::State);
+                if inner.over {
+                    later.for_each(drop);
+                } else {
+                    inner.waiting.entry(index).or_default().extend(later);
                 }
-                Ok(())
             }
-            Err(error) => Err(error),
-        };
-        answer(waiters, &outcome);
+        }
+        answer(waiters, &outcome.map(drop));
     }
 
     /// Waits for `index`.
     pub(crate) fn wait(&self, index: u64) -> oneshot::Receiver<Result<(), MemberError>> {
-        let (waiter, wait) = oneshot::channel();
+        let (waiter, wait) = ReadWaiter::new(Awaits::State);
         self.confirmed(Ok(index), vec![waiter]);
         wait
     }
@@ -147,10 +177,7 @@ impl AppliedWaiters {
 }
 
 fn answer(waiters: Vec<ReadWaiter>, outcome: &Result<(), MemberError>) {
-    for waiter in waiters {
-        // A caller that is gone needs no answer.
-        let _ = waiter.send(outcome.clone());
-    }
+    waiters.into_iter().for_each(|waiter| waiter.answer(outcome.clone()));
 }
 
 #[cfg(test)]
@@ -165,7 +192,7 @@ mod tests {
     }
 
     fn read(rounds: &mut ReadRounds) -> oneshot::Receiver<Result<(), MemberError>> {
-        let (waiter, wait) = oneshot::channel();
+        let (waiter, wait) = ReadWaiter::new(Awaits::State);
         rounds.add(std::iter::once(waiter));
         wait
     }
@@ -222,6 +249,16 @@ mod tests {
         );
         rounds
             .drive(moment() + Duration::from_secs(9), &mut effects, || panic!("there is nothing to ask for"));
+    }
+
+    #[test]
+    fn a_caller_that_needs_only_the_quorum_does_not_wait_for_the_applier() {
+        let ((quorum, mut confirmed), (state, mut applied)) =
+            (ReadWaiter::new(Awaits::Quorum), ReadWaiter::new(Awaits::State));
+        let waiters = AppliedWaiters::default();
+        waiters.confirmed(Ok(5), vec![quorum, state]);
+        assert_eq!(confirmed.try_recv(), Ok(Ok(())));
+        assert_eq!(applied.try_recv(), Err(oneshot::error::TryRecvError::Empty));
     }
 
     #[test]

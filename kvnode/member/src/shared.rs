@@ -96,8 +96,6 @@ pub(crate) struct RaftNumbers {
     pub(crate) snapshots_in_flight: AtomicUsize,
     /// Whether the log gets on, as it says itself.
     pub(crate) log: LogWatch,
-    /// When raft last ticked in time.
-    pub(crate) ticked: Mutex<Option<Instant>>,
     /// What each peer is known to have had on its disk, as of the last tick.
     pub(crate) promises: Mutex<BTreeMap<MemberId, Promise>>,
 }

@@ -92,7 +92,7 @@ async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) {
                 world.stats.borrow_mut().renewals += 1;
                 ask_leader(&world, lease, key).await;
             }
-            Some(Err(_)) | None => world.oracle.borrow_mut().lease_may_live(key, began),
+            Some(Err(_)) | None => {}
         }
     }
     if world.chance(300) {

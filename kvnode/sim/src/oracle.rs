@@ -11,7 +11,7 @@ use kvnode_proto::raftpb::{HardState, Message, MessageType};
 
 use crate::{
     checkpoints::Checkpoints,
-    clock::{MILLISECOND, SECOND},
+    clock::SECOND,
     history::{Change, History},
 };
 
@@ -30,14 +30,6 @@ pub const LEARNERS_MAX: usize = 1;
 /// Hashes are compared at each index that is a multiple of this, and whole checkpoints at fewer of them.
 const HASH_EVERY: u64 = 8;
 const CHECKPOINT_EVERY: u64 = 8 * HASH_EVERY;
-
-/// A lease may end this much before its time: a leader that was paused for less than three ticks renews without asking the
-/// others (etcd's `isActive`), and by then the next leader may have begun to count.
-const LEASE_SLACK: u64 = 500 * MILLISECOND;
-
-/// For so long a renewal without an answer may still take effect: a member looks for a leader that decides for three seconds, and
-/// that leader then has as long.
-const RENEWAL_LASTS: u64 = 8 * SECOND;
 
 /// What a member's state is at an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,8 +56,8 @@ struct Promised {
 struct Held {
     lives: u64,
     until: u64,
-    /// It was not renewed later than this.
-    touched: u64,
+    /// It was not granted later than this.
+    granted: u64,
     /// When its key was first seen to be gone, and the revision that deleted it.
     gone: Option<(u64, i64)>,
 }
@@ -176,15 +168,8 @@ impl Oracle {
     /// The holder of a lease is told at `now` that it has so long to live, counted from when the holder asked.
     pub fn lease_lives(&mut self, key: &Bytes, asked: u64, lives: u64, now: u64) {
         let until = asked + lives;
-        let lease = self.leases.entry(key.clone()).or_insert(Held { lives, until, touched: now, gone: None });
-        (lease.until, lease.touched) = (lease.until.max(until), lease.touched.max(now));
-    }
-
-    /// The holder of a lease asked for more time and got no answer.
-    pub fn lease_may_live(&mut self, key: &Bytes, asked: u64) {
-        if let Some(lease) = self.leases.get_mut(key) {
-            lease.touched = lease.touched.max(asked + RENEWAL_LASTS);
-        }
+        let lease = self.leases.entry(key.clone()).or_insert(Held { lives, until, granted: now, gone: None });
+        lease.until = lease.until.max(until);
     }
 
     /// Its holder ended the lease, so its key may go at any time.
@@ -195,7 +180,7 @@ impl Oracle {
     /// The holder of a lease is told at `now` that there is none.
     pub fn lease_refused(&self, key: &Bytes, now: u64) -> Judgement {
         match self.leases.get(key) {
-            Some(lease) if now + LEASE_SLACK < lease.until => {
+            Some(lease) if now < lease.until => {
                 Err(Violation(format!("the lease of {key:?} is unknown too early: {lease:?}")))
             }
             _ => Ok(()),
@@ -206,7 +191,7 @@ impl Oracle {
     pub fn lease_is_counted(&self, key: &Bytes, term: u64, ends_before: u64) -> Judgement {
         let is_newest = self.leaders.keys().next_back() == Some(&term);
         match self.leases.get(key) {
-            Some(lease) if is_newest && ends_before + LEASE_SLACK < lease.until => {
+            Some(lease) if is_newest && ends_before < lease.until => {
                 Err(Violation(format!("the leader of term {term} knows nothing of a renewal of {key:?}")))
             }
             _ => Ok(()),
@@ -226,17 +211,17 @@ impl Oracle {
     pub fn judge(&self) -> Judgement {
         for (key, lease) in &self.leases {
             let Some((gone, revision)) = lease.gone else { continue };
-            if gone + LEASE_SLACK < lease.until {
+            if gone < lease.until {
                 let early = (lease.until - gone) as f64 / SECOND as f64;
                 return Err(Violation(format!("the lease of {key:?} ended {early:.3} s too early")));
             }
             let decided = self.term_of(revision).and_then(|term| self.leaders.get(&term));
             if let Some((leader, elected)) = decided
-                && lease.touched < *elected
+                && lease.granted < *elected
                 && gone < elected + ELECTION_TIMEOUT + lease.lives
             {
                 let what = format!("m{leader} ended the lease of {key:?} before it could be renewed there");
-                return Err(Violation(what));
+                return Err(Violation(format!("{what}: elected at {elected}, {lease:?}")));
             }
         }
         self.history.judge()
@@ -322,13 +307,13 @@ mod tests {
 
     #[test]
     fn a_leader_that_gives_a_lease_less_than_its_full_time_is_noticed() {
-        let judge = |gone: u64, touched: u64| {
+        let judge = |gone: u64, granted: u64| {
             let mut oracle = Oracle::default();
             let state = |revision| State { term: 7, revision, compacted: -1 };
             oracle.states.extend([(1, (state(1), 1)), (2, (state(2), 1))]);
             oracle.history.heard(1, 2, &[]).unwrap();
             oracle.leads(1, 7, 3 * SECOND).unwrap();
-            oracle.lease_lives(&key(), 0, 2 * SECOND, touched);
+            oracle.lease_lives(&key(), 0, 2 * SECOND, granted);
             deleted(&mut oracle, 2, gone);
             oracle.judge()
         };

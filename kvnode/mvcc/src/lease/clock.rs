@@ -61,6 +61,8 @@ pub struct LeaseClock {
     checkpoints: LeaseCheckpointing,
     timers: BTreeMap<LeaseId, Timer>,
     primary: bool,
+    /// When the time ends that the newest promotion added to every lease.
+    grace_until: Duration,
     due: BTreeSet<(Duration, LeaseId)>,
     checkpoint_due: BTreeSet<(Duration, LeaseId)>,
 }
@@ -76,6 +78,7 @@ impl LeaseClock {
             checkpoints,
             timers: timers.collect(),
             primary: false,
+            grace_until: Duration::ZERO,
             due: BTreeSet::new(),
             checkpoint_due: BTreeSet::new(),
         }
@@ -112,7 +115,7 @@ impl LeaseClock {
     /// longer, since clients could not renew while there was no leader.
     pub fn promote(&mut self, now: Duration, extend: Duration) {
         self.demote();
-        self.primary = true;
+        (self.primary, self.grace_until) = (true, now + extend);
         let ids: Vec<LeaseId> = self.timers.keys().copied().collect();
         ids.iter().for_each(|id| self.refresh(*id, now, extend));
         if ids.len() >= LEASE_REVOKES_PER_SECOND {
@@ -130,7 +133,8 @@ impl LeaseClock {
         }
     }
 
-    /// Gives a lease its full time again, and returns that in seconds.
+    /// Gives a lease its full time again, and returns that in seconds. Unlike etcd, it leaves the lease what is left of the
+    /// time that [`Self::promote`] added to all: the former leader may have promised that time.
     ///
     /// # Errors
     /// See [`RenewError`].
@@ -138,16 +142,16 @@ impl LeaseClock {
         if !self.primary {
             return Err(RenewError::NotPrimary);
         }
-        let timer = self.timers.get_mut(&id).ok_or(RenewError::NotFound)?;
-        if timer.expiry <= now {
+        let timer = self.timers.get(&id).ok_or(RenewError::NotFound)?;
+        // The caller may have read its clock before another thread was told to revoke the lease.
+        if timer.expiry <= now || timer.due != timer.expiry {
             return Err(RenewError::Expired);
         }
-        if self.checkpoints == LeaseCheckpointing::On && timer.lease.remaining_ttl_seconds > 0 {
+        if timer.lease.remaining_ttl_seconds > 0 {
             return Err(RenewError::Checkpointed);
         }
-        timer.lease.remaining_ttl_seconds = 0;
         let ttl_seconds = timer.lease.ttl_seconds;
-        self.refresh(id, now, Duration::ZERO);
+        self.refresh(id, now, self.grace_until.saturating_sub(now));
         Ok(ttl_seconds)
     }
 
@@ -169,7 +173,7 @@ impl LeaseClock {
         expired
     }
 
-    /// Up to `limit` remaining times to be written down.
+    /// Up to `limit` remaining times to be written down. They count as written from now on, so that no renewal overtakes them.
     pub fn due_checkpoints(&mut self, now: Duration, limit: usize) -> Vec<LeaseCheckpoint> {
         let mut checkpoints = Vec::new();
         while checkpoints.len() < limit
@@ -177,10 +181,11 @@ impl LeaseClock {
             && due <= now
         {
             self.checkpoint_due.pop_first();
-            let Some(timer) = self.timers.get(&id) else { continue };
+            let Some(timer) = self.timers.get_mut(&id) else { continue };
             let remaining = timer.expiry.saturating_sub(now);
             let remaining_ttl = seconds(remaining + Duration::from_nanos(999_999_999));
             if !remaining.is_zero() && remaining_ttl < timer.lease.ttl_seconds {
+                timer.lease.remaining_ttl_seconds = remaining_ttl;
                 checkpoints.push(LeaseCheckpoint { id: id.0, remaining_ttl });
             }
         }
@@ -298,6 +303,7 @@ mod tests {
         assert_eq!(clock.remaining(LeaseId(1), at(0)), None);
         clock.promote(at(100), at(2));
         assert_eq!(clock.remaining(LeaseId(1), at(100)), Some(at(7)), "the election timeout is on top");
+        assert_eq!(clock.renew(LeaseId(1), at(101)), Ok(5));
         assert_eq!(clock.expired(at(106), 10), []);
         assert_eq!(clock.expired(at(107), 10), [LeaseId(1)]);
         clock.demote();
@@ -322,6 +328,7 @@ mod tests {
         let mut clock = primary(vec![lease(1, 5), lease(2, 5), lease(3, 5)], LeaseCheckpointing::Off);
         assert_eq!(clock.expired(at(5), 2), [LeaseId(1), LeaseId(2)]);
         assert_eq!(clock.expired(at(5), 2), [LeaseId(3)]);
+        assert_eq!(clock.renew(LeaseId(3), at(4)), Err(RenewError::Expired), "a caller that was held up");
         assert_eq!(clock.expired(at(7), 10), []);
         clock.observe(&[LeaseChange::Revoked(LeaseId(1))], at(7));
         assert_eq!(clock.expired(at(8), 10), [LeaseId(2), LeaseId(3)]);
@@ -332,9 +339,10 @@ mod tests {
         let mut clock = primary(vec![lease(1, 1000), lease(2, 300)], LeaseCheckpointing::On);
         assert_eq!(clock.due_checkpoints(at(299), 10), []);
         assert_eq!(clock.due_checkpoints(at(300), 10), [LeaseCheckpoint { id: 1, remaining_ttl: 700 }]);
+        assert_eq!(clock.renew(LeaseId(1), at(300)), Err(RenewError::Checkpointed), "it is on its way");
         let left = Lease { remaining_ttl_seconds: 700, ..lease(1, 1000) };
         clock.observe(&[LeaseChange::Checkpointed(left)], at(300));
-        let mut next = LeaseClock::new(vec![left], LeaseCheckpointing::On);
+        let mut next = LeaseClock::new(vec![left], LeaseCheckpointing::Off);
         next.promote(at(0), at(0));
         assert_eq!(next.remaining(LeaseId(1), at(0)), Some(at(700)));
         // Until the others know better, it is not renewed.
@@ -343,6 +351,14 @@ mod tests {
         next.observe(&[LeaseChange::Checkpointed(lease(1, 1000))], at(1));
         assert_eq!(next.renew(LeaseId(1), at(1)), Ok(1000));
         assert_eq!(next.remaining(LeaseId(1), at(1)), Some(at(1000)));
+    }
+
+    #[test]
+    fn a_renewal_takes_back_the_time_by_which_a_lease_was_spread() {
+        let mut clock = primary((1..=3000).map(|id| lease(id, 10)).collect(), LeaseCheckpointing::Off);
+        assert!(clock.remaining(LeaseId(3000), at(0)) > Some(at(12)));
+        assert_eq!(clock.renew(LeaseId(3000), at(0)), Ok(10));
+        assert_eq!(clock.remaining(LeaseId(3000), at(0)), Some(at(10)));
     }
 
     #[test]
