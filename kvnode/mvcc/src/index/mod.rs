@@ -48,11 +48,15 @@ impl KeyIndex {
         main: i64,
         mut visit: impl FnMut(&[u8], Version) -> ControlFlow<()>,
     ) {
-        // Breaking off is how the visitor says that it has enough; the caller does not need to know whether it did.
-        let _ = self.root.visit(range, &mut |key, entry| match entry.at(main) {
+        let mut visit = |key: &[u8], entry: &Entry| match entry.at(main) {
             Some(version) => visit(key, version),
             None => ControlFlow::Continue(()),
-        });
+        };
+        // Breaking off is how the visitor says that it has enough; the caller does not need to know whether it did.
+        let _ = match range.end {
+            RangeEnd::Single => self.root.get(&range.start).map(|entry| visit(&range.start, entry)),
+            _ => Some(self.root.visit(range, &mut visit)),
+        };
     }
 
     /// Number of keys of `range` that exist at revision `main`, in logarithmic time where nothing changed since.

@@ -7,7 +7,7 @@ use std::{ops::ControlFlow, sync::Arc};
 
 use super::{
     history::{History, Version},
-    key_block::{KeyBlock, grow},
+    key_block::KeyBlock,
 };
 use crate::{
     key_range::{KeyRange, RangeEnd},
@@ -253,8 +253,7 @@ impl Node {
 
     /// A root above two halves.
     pub(super) fn root_of(left: Arc<Self>, separator: &[u8], right: Arc<Self>) -> Self {
-        let mut separators = KeyBlock::default();
-        separators.push(separator);
+        let separators = KeyBlock::of([separator].into_iter());
         Self::Inner(Inner { separators, children: vec![Child::of(left), Child::of(right)] })
     }
 }
@@ -271,7 +270,7 @@ impl Leaf {
             Err(at) => (at, write(None)),
         };
         self.keys.insert(at, key);
-        grow(&mut self.entries, 1);
+        self.entries.reserve_exact(1);
         self.entries.insert(at, Entry { newest: version, older: None });
         let too_long = self.keys.byte_len() > NODE_KEY_BYTES && self.entries.len() >= 4;
         if self.entries.len() <= NODE_FANOUT && !too_long {
@@ -279,7 +278,9 @@ impl Leaf {
         }
         // Keys that come in order leave full leaves behind.
         let middle = if at + 1 == self.entries.len() { at } else { self.entries.len() / 2 };
-        let right = Self { keys: self.keys.split_off(middle), entries: self.entries.split_off(middle) };
+        let keys = self.keys.part(middle..self.keys.len());
+        let right = Self { keys, entries: self.entries.split_off(middle) };
+        self.keys = self.keys.part(0..middle);
         self.entries.shrink_to_fit();
         let split = Some((right.keys.get(0).to_vec(), Arc::new(Node::Leaf(right))));
         Upserted { version, was_alive: false, split }
@@ -323,15 +324,15 @@ impl Inner {
         };
         *child = Child::of(child.node.clone());
         self.separators.insert(at, &separator);
-        grow(&mut self.children, 1);
+        self.children.reserve_exact(1);
         self.children.insert(at + 1, Child::of(right));
         if self.children.len() <= NODE_FANOUT {
             return Upserted { version, was_alive, split: None };
         }
         let middle = if at + 2 == self.children.len() { at + 1 } else { self.children.len() / 2 };
-        let mut separators = self.separators.split_off(middle - 1);
-        let separator = separators.get(0).to_vec();
-        separators = separators.split_off(1);
+        let separator = self.separators.get(middle - 1).to_vec();
+        let separators = self.separators.part(middle..self.separators.len());
+        self.separators = self.separators.part(0..middle - 1);
         let children = self.children.split_off(middle);
         self.children.shrink_to_fit();
         let split = Some((separator, Arc::new(Node::Inner(Self { separators, children }))));
@@ -397,17 +398,16 @@ impl Inner {
                 if !small || left.keys.byte_len() + right.keys.byte_len() > NODE_KEY_BYTES / 2 {
                     return None;
                 }
-                let mut merged = left.clone();
-                right.keys.iter().for_each(|key| merged.keys.push(key));
-                merged.entries.extend(right.entries.iter().cloned());
-                Some(Node::Leaf(merged))
+                let keys = KeyBlock::of(left.keys.iter().chain(right.keys.iter()));
+                Some(Node::Leaf(Leaf { keys, entries: [&left.entries[..], &right.entries].concat() }))
             }
             (Node::Inner(left), Node::Inner(right)) if left.children.len() + right.children.len() <= half => {
-                let mut merged = left.clone();
-                merged.separators.push(self.separators.get(at));
-                right.separators.iter().for_each(|key| merged.separators.push(key));
-                merged.children.extend(right.children.iter().cloned());
-                Some(Node::Inner(merged))
+                let between = left.separators.iter().chain([self.separators.get(at)]);
+                let separators = KeyBlock::of(between.chain(right.separators.iter()));
+                Some(Node::Inner(Self {
+                    separators,
+                    children: [&left.children[..], &right.children].concat(),
+                }))
             }
             _ => None,
         }

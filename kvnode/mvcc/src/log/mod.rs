@@ -17,8 +17,9 @@ use crate::{
 };
 use segment::{Segment, Slot};
 
-/// Where a record lies in the log.
+/// Where a record lies in the log. Packed, so that the index takes 16 bytes for a write and not 24.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[repr(C, packed)]
 pub(crate) struct Address {
     pub(crate) segment: u32,
     pub(crate) slot: u8,
