@@ -15,12 +15,15 @@ use http::{Request, Response, Uri};
 use hyper::{
     body::Incoming,
     client::conn::http2::{Builder, SendRequest},
+    rt::Executor,
 };
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::rt::TokioIo;
+use kvnode_net::Cork;
 use kvnode_proto::etcdserverpb::{
     kv_client::KvClient, lease_client::LeaseClient, maintenance_client::MaintenanceClient,
     watch_client::WatchClient,
 };
+use parking_lot::Mutex;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::ServerName;
 use servers::Certificate;
@@ -55,10 +58,11 @@ impl Connection {
     }
 
     async fn over<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(stream: S) -> Result<Self> {
-        let (requests, connection) = Builder::new(TokioExecutor::new())
+        let cork = Cork::new(stream);
+        let (requests, connection) = Builder::new(Spawner(Arc::new(Mutex::new(Some(cork.clone())))))
             .initial_stream_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES)
-            .handshake(TokioIo::new(stream))
+            .handshake(TokioIo::new(cork))
             .await
             .context("speak HTTP/2 with a member")?;
         // A connection that breaks fails the requests on it.
@@ -80,6 +84,28 @@ impl Connection {
 
     pub fn maintenance(&self) -> MaintenanceClient<Self> {
         MaintenanceClient::with_origin(self.clone(), origin()).max_decoding_message_size(usize::MAX)
+    }
+}
+
+/// Runs hyper's tasks. The first one writes to the socket, and it sends together what is ready together, as Go's clients do.
+struct Spawner<S>(Arc<Mutex<Option<Cork<S>>>>);
+
+impl<S> Clone for Spawner<S> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<S, F> Executor<F> for Spawner<S>
+where
+    S: AsyncWrite + Unpin + Send + 'static,
+    F: Future<Output = ()> + Send + 'static,
+{
+    fn execute(&self, task: F) {
+        match self.0.lock().take() {
+            Some(cork) => drop(tokio::spawn(cork.drive(task))),
+            None => drop(tokio::spawn(task)),
+        }
     }
 }
 

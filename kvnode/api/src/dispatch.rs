@@ -1,7 +1,11 @@
 //! One request: to the gRPC services or to the HTTP endpoints, by what it says it is.
 
-use std::{convert::Infallible, future::Future, pin::Pin, sync::Arc};
+use std::{convert::Infallible, sync::Arc};
 
+use futures::{
+    FutureExt as _,
+    future::{BoxFuture, NeverError},
+};
 use http::{Request, Response, Version, header};
 use hyper::body::Incoming;
 use kvnode_net::ConnectionInfo;
@@ -35,23 +39,21 @@ pub struct Connection {
 impl hyper::service::Service<Request<Incoming>> for Connection {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
+    type Future = NeverError<BoxFuture<'static, Response<Body>>>;
 
     fn call(&self, request: Request<Incoming>) -> Self::Future {
         super::trace::target(&request);
         let is_grpc = is_grpc(&request);
         let (request, remote) = (request.map(Body::new), Arc::clone(&self.remote));
-        match (&self.dispatch.grpc, &self.dispatch.http) {
-            (Some(services), _) if is_grpc => {
-                let services = Arc::clone(services);
-                Box::pin(async move { Ok(services.call(request, remote).await) })
-            }
+        let answer = match (&self.dispatch.grpc, &self.dispatch.http) {
+            (Some(services), _) if is_grpc => Arc::clone(services).call(request, remote),
             (_, Some(web)) => {
                 let web = Arc::clone(web);
-                Box::pin(async move { Ok(web.call(request, &remote).await) })
+                async move { web.call(request, &remote).await }.boxed()
             }
-            _ => Box::pin(async { Ok(super::http::not_found()) }),
-        }
+            _ => async { super::http::not_found() }.boxed(),
+        };
+        answer.never_error()
     }
 }
 

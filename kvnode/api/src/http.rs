@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use http::{Method, Response, StatusCode, header, request::Parts};
 use http_body::Body as _;
+use http_body_util::{BodyExt as _, Limited};
 use kvnode_contract::REPORT_PATH;
 use kvnode_metrics::{CONTENT_TYPE, Metrics};
 use kvnode_proto::ETCD_VERSION;
@@ -16,7 +17,7 @@ use tracing::{error, warn};
 
 use super::{
     health::Health,
-    observe,
+    limits, observe,
     profile::{self, Profiler},
     vars,
 };
@@ -350,6 +351,14 @@ fn method_not_allowed() -> Response<Body> {
 /// The answer to an unknown path.
 pub fn not_found() -> Response<Body> {
     failure(StatusCode::NOT_FOUND, "404 page not found")
+}
+
+/// Takes in a body that no method reads. An answer that comes before the end of its request is lost on some clients: curl
+/// takes what HTTP/2 then says about the request for an error of the answer.
+pub(super) async fn swallow(body: Body) {
+    let taken = Limited::new(body, limits::UNREAD_BODY_BYTES).collect();
+    // A client that sends more than this, is slower, or breaks off, may lose the answer.
+    let _ = tokio::time::timeout(Duration::from_secs(limits::HTTP_BODY_SECONDS), taken).await;
 }
 
 #[cfg(test)]

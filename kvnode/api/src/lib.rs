@@ -23,6 +23,7 @@ pub mod limits;
 mod observation;
 mod observe;
 mod profile;
+mod rpc;
 mod serve;
 mod settings;
 mod spans;
@@ -35,11 +36,12 @@ pub use self::{
     connection::Http2,
     dispatch::Dispatch,
     gateway::{Gateway, ROUTES, json},
-    grpc::{Rpc, Services},
+    grpc::Services,
     health::Health,
     http::Endpoints,
     http_guard::{HttpGuard, HttpRules},
     observation::Observation,
+    rpc::Rpc,
     serve::{Port, Workers},
     settings::Settings,
     spans::{CollectorError, Spans, Tracing},

@@ -104,3 +104,8 @@ pub const LAST_SPANS_SECONDS: u64 = 2;
 
 /// Seconds that open requests get to finish when a member stops; streams that do not end by themselves are cut then.
 pub const STOP_GRACE_SECONDS: u64 = 5;
+
+/// Tasks that a thread for clients runs at most before it looks at its sockets and lets tasks go on that gave way. The first
+/// request of a batch gives way before it wakes raft, so tokio's 61 would cut a burst into small groups with a sync each. A thread
+/// with fewer tasks to run looks at once.
+pub const TASKS_BETWEEN_EVENTS: u32 = 1024;

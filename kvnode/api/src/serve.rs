@@ -64,7 +64,10 @@ impl Workers {
         let mut queues = Vec::with_capacity(count);
         let mut threads = Vec::with_capacity(count);
         for number in 0..count {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .event_interval(limits::TASKS_BETWEEN_EVENTS)
+                .enable_all()
+                .build()?;
             let (queue, jobs) = mpsc::channel(limits::ACCEPTED_CONNECTIONS);
             let stop = stop.clone();
             let thread = thread::Builder::new()

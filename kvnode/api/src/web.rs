@@ -1,17 +1,15 @@
 //! HTTP requests on one port: who may send them, and who answers.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use http::{HeaderName, HeaderValue, Method, Request, Response, StatusCode, Version, header, request::Parts};
-use http_body_util::{BodyExt, Limited};
 use kvnode_net::ConnectionInfo;
 use tonic::body::Body;
 
 use super::{
     gateway::{Gateway, is_for_gateway},
-    http::{Endpoints, Port},
+    http::{Endpoints, Port, swallow},
     http_guard::HttpGuard,
-    limits,
 };
 
 /// What a port does with HTTP.
@@ -98,14 +96,6 @@ fn clean(path: &str) -> Option<String> {
         clean.push('/');
     }
     (path.starts_with('/') && clean != path).then_some(clean)
-}
-
-/// Takes in a body that no method reads. An answer that comes before the end of its request is lost on some clients: curl
-/// takes what HTTP/2 then says about the request for an error of the answer.
-pub(super) async fn swallow(body: Body) {
-    let taken = Limited::new(body, limits::UNREAD_BODY_BYTES).collect();
-    // A client that sends more than this, is slower, or breaks off, may lose the answer.
-    let _ = tokio::time::timeout(Duration::from_secs(limits::HTTP_BODY_SECONDS), taken).await;
 }
 
 #[cfg(test)]

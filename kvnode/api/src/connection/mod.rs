@@ -16,7 +16,7 @@ use std::{
 
 use hyper::server::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use kvnode_net::{ConnectionInfo, url::Security};
+use kvnode_net::{ConnectionInfo, Cork, url::Security};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
@@ -91,9 +91,12 @@ where
         .max_pending_accept_reset_streams(limits::HTTP2_RESET_STREAMS)
         .keep_alive_interval(port.http2.keepalive_interval)
         .keep_alive_timeout(port.http2.keepalive_timeout);
-    let io = TokioIo::new(io);
-    let connection = builder.serve_connection(io, service);
-    until_stopped(connection, http2::Connection::graceful_shutdown, &port.stop).await;
+    let cork = Cork::new(io);
+    let connection = builder.serve_connection(TokioIo::new(cork.clone()), service);
+    let served = until_stopped(connection, http2::Connection::graceful_shutdown, &port.stop);
+    if let Err(error) = cork.drive(served).await {
+        debug!(%error, "a connection takes no more answers");
+    }
 }
 
 /// Serves a connection; when it is time to stop, lets the requests that were begun end.

@@ -26,7 +26,7 @@ use tokio::{sync::Semaphore, time::Instant};
 use tonic::{Code, Status, body::Body};
 use tracing::debug;
 
-use super::{grpc::Services, limits, web::swallow};
+use super::{grpc::Services, http::swallow, limits};
 use frames::{Answers, frame, within};
 use routes::{Route, Routes};
 

@@ -19,12 +19,12 @@ use tracing::{Level, debug, enabled, warn};
 use super::{
     Services,
     codec::{Codec, Wire},
-    rpc::Rpc,
     stream::Guarded,
 };
 use crate::{
     error::{code_name, invalid_client_api_version, no_leader, not_supported_for_learner},
     limits,
+    rpc::{Rpc, Shape},
     spans::Trace,
 };
 
@@ -281,7 +281,7 @@ impl ApiVersions {
         metadata: &MetadataMap,
         requests: &prometheus::IntCounterVec,
     ) -> Result<(), Status> {
-        let kind = if rpc.shape() == super::rpc::Shape::Unary { "unary" } else { "stream" };
+        let kind = if rpc.shape() == Shape::Unary { "unary" } else { "stream" };
         let version = match metadata.get("client-api-version") {
             Some(value) => std::str::from_utf8(value.as_bytes()).map_err(|_| invalid_client_api_version())?,
             None => "unknown",

@@ -3,15 +3,20 @@
 //! Writes go through raft. Reads do not: a linearizable one waits until this member is as current as the cluster was
 //! when it came in, a serializable one does not even do that.
 
-use std::{future::poll_fn, pin::pin, time::Instant};
+use std::{
+    future::poll_fn,
+    pin::{Pin, pin},
+    time::Instant,
+};
 
 use kvnode_member::{Applied, Caller};
 use kvnode_mvcc::{
-    Command, Request, Response, TxnResult, View, is_read_only, is_serializable, quota, validate,
+    Command, Request, Response, TxnResult, View, has_revision_filters, is_default_order, is_read_only,
+    is_serializable, quota, validate,
 };
 use kvnode_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse,
-    RangeRequest, RequestHeader, TxnRequest, TxnResponse,
+    RangeRequest, RequestHeader, TxnRequest, TxnResponse, request_op,
 };
 use tonic::Status;
 
@@ -59,11 +64,23 @@ async fn read(call: &Call, request: &RangeRequest) -> Result<RangeAnswer, Status
 
 /// Whether reading would keep the thread from its other connections for long. Counting costs next to nothing.
 fn is_large(view: &View, request: &RangeRequest) -> bool {
-    if request.range_end.is_empty() || request.count_only || (1..=LARGE_RANGE_KEYS).contains(&request.limit) {
+    // A limit bounds the work only where the first keys are the ones that are wanted.
+    let wants_first = is_default_order(request) && !has_revision_filters(request);
+    let is_page = wants_first && (1..=LARGE_RANGE_KEYS).contains(&request.limit);
+    if request.range_end.is_empty() || request.count_only || is_page {
         return false;
     }
     let count = RangeRequest { count_only: true, ..request.clone() };
     view.range(&count).is_ok_and(|result| result.count > LARGE_RANGE_KEYS)
+}
+
+/// Whether a branch of the transaction has a large range.
+fn reads_much(view: &View, request: &TxnRequest) -> bool {
+    request.success.iter().chain(&request.failure).any(|operation| match &operation.request {
+        Some(request_op::Request::RequestRange(range)) => is_large(view, range),
+        Some(request_op::Request::RequestTxn(txn)) => reads_much(view, txn),
+        _ => false,
+    })
 }
 
 /// Keys that are read on the spot: a millisecond's work, at which handing it over and back begins to pay.
@@ -119,7 +136,12 @@ pub async fn txn(call: Call, request: TxnRequest) -> Result<TxnResponse, Status>
 async fn read_txn(call: &Call, request: &TxnRequest) -> Result<TxnResult, Status> {
     let Permit { view, who } = call.permit(|may, who| may.txn(who.requester(), request)).await?;
     call.services.metrics.mvcc.txn_total.inc();
-    let result = view.txn(request);
+    let result = if reads_much(&view, request) {
+        let request = request.clone();
+        off_thread(move || view.txn(&request)).await?
+    } else {
+        view.txn(request)
+    };
     call.still(&who)?;
     result.map_err(status)
 }
@@ -145,7 +167,7 @@ impl Call {
         };
         let durations = self.services.durations.of(&command);
         let header = RequestHeader { id: 0, username: user, auth_revision };
-        let outcome = together(self.services.member.propose(Request { header, command })).await;
+        let outcome = together(pin!(self.services.member.propose(Request { header, command }))).await;
         durations.observe(started, &outcome);
         if let (Some(trace), Ok(applied)) = (&self.trace, &outcome) {
             trace.applied(started, applied.index, &self.services.metrics.stages);
@@ -159,15 +181,16 @@ impl Call {
     /// The members did not agree in time.
     pub(super) async fn linearize(&self) -> Result<(), Status> {
         let _agreement = self.trace.as_ref().map(|trace| trace.part("raft"));
-        together(self.services.member.linearize()).await.map_err(status)
+        together(pin!(self.services.member.linearize())).await.map_err(status)
     }
 }
 
 /// Waits for the member, which answers many calls at a time, and from another thread. Each call lets the others of its thread
 /// hear their answers, too, before it goes on. So a connection sends all of them with one write. Otherwise the runtime, which
 /// prefers tasks that its own thread woke, would run the connection after each call.
-async fn together<T>(answer: impl Future<Output = T>) -> T {
-    let mut answer = pin!(answer);
+///
+/// The caller pins the answer, or this future would hold it twice.
+async fn together<T>(mut answer: Pin<&mut impl Future<Output = T>>) -> T {
     let mut waited = false;
     let answer = poll_fn(|context| {
         let polled = answer.as_mut().poll(context);
@@ -213,7 +236,7 @@ mod tests {
             let connection = Arc::clone(&connection);
             callers.push(caller);
             calls.push(tokio::spawn(async move {
-                together(answer).await.unwrap();
+                together(pin!(answer)).await.unwrap();
                 connection.wake();
             }));
         }

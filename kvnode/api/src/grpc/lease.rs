@@ -10,8 +10,8 @@ use kvnode_proto::etcdserverpb::{
 };
 use tonic::{Status, Streaming};
 
-use super::{call::Call, convert::wrong_answer, rpc::Rpc};
-use crate::error::status;
+use super::{call::Call, convert::wrong_answer};
+use crate::{error::status, rpc::Rpc};
 
 /// Grants a lease; the id is the client's choice or, for 0, ours.
 pub async fn grant(call: Call, mut request: LeaseGrantRequest) -> Result<LeaseGrantResponse, Status> {

@@ -19,13 +19,16 @@ mod maintenance;
 mod permit;
 mod quota;
 mod range_stream;
-mod rpc;
 mod snapshot;
 mod stream;
 mod watch;
 
 use std::sync::Arc;
 
+use futures::{
+    FutureExt as _,
+    future::{BoxFuture, ready},
+};
 use http::{Request, Response};
 use kvnode_member::LocalMember;
 use kvnode_metrics::Metrics;
@@ -38,13 +41,11 @@ use super::{
     Settings,
     auth::{Passwords, Tokens},
     limits,
+    rpc::{Methods, Rpc},
     spans::Spans,
 };
 use call::ApiVersions;
 use durations::Durations;
-use rpc::Methods;
-
-pub use rpc::Rpc;
 
 /// All services of one member.
 pub struct Services {
@@ -103,69 +104,69 @@ impl Services {
         }
     }
 
-    /// Answers one call.
-    pub async fn call(
+    /// Answers one call. Each method has a box of its own size: a common one would be as large as the largest, and be copied.
+    pub fn call(
         self: Arc<Self>,
         request: Request<Body>,
         remote: Arc<ConnectionInfo>,
-    ) -> Response<Body> {
+    ) -> BoxFuture<'static, Response<Body>> {
         let Some(rpc) = self.methods.find(request.uri().path()) else {
-            return unknown_method(request.uri().path());
+            return ready(unknown_method(request.uri().path())).boxed();
         };
         let call = call::Incall { services: self, rpc, remote, request };
         match rpc {
-            Rpc::Range => call.unary(kv::range).await,
-            Rpc::RangeStream => call.server_stream(range_stream::range_stream).await,
-            Rpc::Put => call.unary(kv::put).await,
-            Rpc::DeleteRange => call.unary(kv::delete_range).await,
-            Rpc::Txn => call.unary(kv::txn).await,
-            Rpc::Compact => call.unary(kv::compact).await,
-            Rpc::Watch => call.bidi_stream(watch::watch).await,
-            Rpc::LeaseGrant => call.unary(lease::grant).await,
-            Rpc::LeaseRevoke => call.unary(lease::revoke).await,
-            Rpc::LeaseKeepAlive => call.bidi_stream(lease::keep_alive).await,
-            Rpc::LeaseTimeToLive => call.unary(lease::time_to_live).await,
-            Rpc::LeaseLeases => call.unary(lease::leases).await,
-            Rpc::MemberAdd => call.unary(cluster::add).await,
-            Rpc::MemberRemove => call.unary(cluster::remove).await,
-            Rpc::MemberUpdate => call.unary(cluster::update).await,
-            Rpc::MemberList => call.unary(cluster::list).await,
-            Rpc::MemberPromote => call.unary(cluster::promote).await,
-            Rpc::Alarm => call.unary(maintenance::alarm).await,
-            Rpc::Status => call.unary(maintenance::status_of).await,
-            Rpc::Defragment => call.unary(maintenance::defragment).await,
-            Rpc::Hash => call.unary(maintenance::hash).await,
-            Rpc::HashKv => call.unary(maintenance::hash_kv).await,
-            Rpc::Snapshot => call.server_stream(snapshot::snapshot).await,
-            Rpc::MoveLeader => call.unary(maintenance::move_leader).await,
-            Rpc::AuthEnable => call.unary(auth::enable).await,
-            Rpc::AuthDisable => call.unary(auth::disable).await,
-            Rpc::AuthStatus => call.unary(auth::status_of).await,
-            Rpc::Authenticate => call.unary(auth::authenticate).await,
-            Rpc::UserAdd => call.unary(auth::user_add).await,
-            Rpc::UserGet => call.unary(auth::user_get).await,
-            Rpc::UserList => call.unary(auth::user_list).await,
-            Rpc::UserDelete => call.unary(auth::user_delete).await,
-            Rpc::UserChangePassword => call.unary(auth::user_change_password).await,
-            Rpc::UserGrantRole => call.unary(auth::user_grant_role).await,
-            Rpc::UserRevokeRole => call.unary(auth::user_revoke_role).await,
-            Rpc::RoleAdd => call.unary(auth::role_add).await,
-            Rpc::RoleGet => call.unary(auth::role_get).await,
-            Rpc::RoleList => call.unary(auth::role_list).await,
-            Rpc::RoleDelete => call.unary(auth::role_delete).await,
-            Rpc::RoleGrantPermission => call.unary(auth::role_grant_permission).await,
-            Rpc::RoleRevokePermission => call.unary(auth::role_revoke_permission).await,
-            Rpc::Lock => call.unary(lock::lock).await,
-            Rpc::Unlock => call.unary(lock::unlock).await,
-            Rpc::Campaign => call.unary(election::campaign).await,
-            Rpc::Proclaim => call.unary(election::proclaim).await,
-            Rpc::Leader => call.unary(election::leader).await,
-            Rpc::Observe => call.server_stream(election::observe).await,
-            Rpc::Resign => call.unary(election::resign).await,
-            Rpc::Downgrade => call.unary(maintenance::downgrade).await,
-            Rpc::HealthCheck => call.unary(health::check).await,
-            Rpc::HealthList => call.unary(health::list).await,
-            Rpc::HealthWatch => call.server_stream(health::watch).await,
+            Rpc::Range => call.unary(kv::range).boxed(),
+            Rpc::RangeStream => call.server_stream(range_stream::range_stream).boxed(),
+            Rpc::Put => call.unary(kv::put).boxed(),
+            Rpc::DeleteRange => call.unary(kv::delete_range).boxed(),
+            Rpc::Txn => call.unary(kv::txn).boxed(),
+            Rpc::Compact => call.unary(kv::compact).boxed(),
+            Rpc::Watch => call.bidi_stream(watch::watch).boxed(),
+            Rpc::LeaseGrant => call.unary(lease::grant).boxed(),
+            Rpc::LeaseRevoke => call.unary(lease::revoke).boxed(),
+            Rpc::LeaseKeepAlive => call.bidi_stream(lease::keep_alive).boxed(),
+            Rpc::LeaseTimeToLive => call.unary(lease::time_to_live).boxed(),
+            Rpc::LeaseLeases => call.unary(lease::leases).boxed(),
+            Rpc::MemberAdd => call.unary(cluster::add).boxed(),
+            Rpc::MemberRemove => call.unary(cluster::remove).boxed(),
+            Rpc::MemberUpdate => call.unary(cluster::update).boxed(),
+            Rpc::MemberList => call.unary(cluster::list).boxed(),
+            Rpc::MemberPromote => call.unary(cluster::promote).boxed(),
+            Rpc::Alarm => call.unary(maintenance::alarm).boxed(),
+            Rpc::Status => call.unary(maintenance::status_of).boxed(),
+            Rpc::Defragment => call.unary(maintenance::defragment).boxed(),
+            Rpc::Hash => call.unary(maintenance::hash).boxed(),
+            Rpc::HashKv => call.unary(maintenance::hash_kv).boxed(),
+            Rpc::Snapshot => call.server_stream(snapshot::snapshot).boxed(),
+            Rpc::MoveLeader => call.unary(maintenance::move_leader).boxed(),
+            Rpc::AuthEnable => call.unary(auth::enable).boxed(),
+            Rpc::AuthDisable => call.unary(auth::disable).boxed(),
+            Rpc::AuthStatus => call.unary(auth::status_of).boxed(),
+            Rpc::Authenticate => call.unary(auth::authenticate).boxed(),
+            Rpc::UserAdd => call.unary(auth::user_add).boxed(),
+            Rpc::UserGet => call.unary(auth::user_get).boxed(),
+            Rpc::UserList => call.unary(auth::user_list).boxed(),
+            Rpc::UserDelete => call.unary(auth::user_delete).boxed(),
+            Rpc::UserChangePassword => call.unary(auth::user_change_password).boxed(),
+            Rpc::UserGrantRole => call.unary(auth::user_grant_role).boxed(),
+            Rpc::UserRevokeRole => call.unary(auth::user_revoke_role).boxed(),
+            Rpc::RoleAdd => call.unary(auth::role_add).boxed(),
+            Rpc::RoleGet => call.unary(auth::role_get).boxed(),
+            Rpc::RoleList => call.unary(auth::role_list).boxed(),
+            Rpc::RoleDelete => call.unary(auth::role_delete).boxed(),
+            Rpc::RoleGrantPermission => call.unary(auth::role_grant_permission).boxed(),
+            Rpc::RoleRevokePermission => call.unary(auth::role_revoke_permission).boxed(),
+            Rpc::Lock => call.unary(lock::lock).boxed(),
+            Rpc::Unlock => call.unary(lock::unlock).boxed(),
+            Rpc::Campaign => call.unary(election::campaign).boxed(),
+            Rpc::Proclaim => call.unary(election::proclaim).boxed(),
+            Rpc::Leader => call.unary(election::leader).boxed(),
+            Rpc::Observe => call.server_stream(election::observe).boxed(),
+            Rpc::Resign => call.unary(election::resign).boxed(),
+            Rpc::Downgrade => call.unary(maintenance::downgrade).boxed(),
+            Rpc::HealthCheck => call.unary(health::check).boxed(),
+            Rpc::HealthList => call.unary(health::list).boxed(),
+            Rpc::HealthWatch => call.server_stream(health::watch).boxed(),
         }
     }
 }

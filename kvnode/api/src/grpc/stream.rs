@@ -15,9 +15,10 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 
-use super::{Services, call::LeaderWish, rpc::Rpc};
+use super::{Services, call::LeaderWish};
 use crate::{
     error::{code_name, no_leader, stopped},
+    rpc::Rpc,
     spans::Trace,
 };
 

@@ -2,7 +2,7 @@
 //! `server/etcdserver/api/v3rpc/watch.go`).
 //!
 //! What is sent, and in which order, is decided by [`kvnode_mvcc::watch`]. The stream of answers is only polled while the
-//! transport has room, and only then is anything collected: a client that does not read costs no memory.
+//! transport has room, and only then is anything collected: a client that does not read costs its bounded inbox and no more.
 
 use std::time::Duration;
 
@@ -24,9 +24,8 @@ use tonic::{Status, Streaming};
 use super::{
     call::Call,
     codec::{Wire, field_len},
-    rpc::Rpc,
 };
-use crate::error;
+use crate::{error, rpc::Rpc};
 
 /// Serves one stream until the client leaves.
 pub async fn watch(

@@ -11,7 +11,7 @@ use kvnode_proto::etcdserverpb::{
 };
 use opentelemetry::{KeyValue, Value, trace::SpanBuilder};
 
-use crate::{grpc::Rpc, limits};
+use crate::{limits, rpc::Rpc};
 
 /// The span of a request of this method; `None` where etcd has none.
 pub(super) fn span(rpc: Rpc, request: &dyn Any) -> Option<SpanBuilder> {

@@ -39,7 +39,7 @@ use tonic::{
 };
 use tracing::warn;
 
-use crate::{grpc::Rpc, limits};
+use crate::{limits, rpc::Rpc};
 
 /// Where traces go, and which calls are traced. The program makes it of its flags.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
