@@ -9,8 +9,12 @@ use std::{
 };
 
 use bytes::Bytes;
+use kvnode_mvcc::ChangeKind;
 
 use crate::oracle::{Judgement, Violation};
+
+/// How the keys begin that get the same values again and again. Every other value is written once.
+pub const REWRITTEN: &str = "q";
 
 /// A key after a change: its value, or `None` if it was deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,9 +87,18 @@ pub struct Done {
 #[derive(Clone, Debug)]
 pub struct Watched {
     pub keys: Range<Bytes>,
-    /// It was promised every change of these revisions.
+    /// It asked not to hear of such changes.
+    pub without: Option<ChangeKind>,
+    /// It was promised every other change of these revisions.
     pub revisions: Range<i64>,
     pub changes: Vec<(i64, Change)>,
+}
+
+impl Watched {
+    fn wants(&self, change: &Change) -> bool {
+        let kind = if change.value.is_some() { ChangeKind::Put } else { ChangeKind::Delete };
+        self.keys.contains(&change.key) && self.without != Some(kind)
+    }
 }
 
 /// See the module's documentation.
@@ -112,7 +125,8 @@ impl History {
                 ))),
             };
         }
-        for value in changes.iter().filter_map(|change| change.value.as_ref()) {
+        let once = changes.iter().filter(|change| !change.key.starts_with(REWRITTEN.as_bytes()));
+        for value in once.filter_map(|change| change.value.as_ref()) {
             if !self.values.insert(value.clone()) {
                 return Err(Violation(format!(
                     "a request was applied twice, again at revision {revision}: {changes:?}"
@@ -212,7 +226,7 @@ impl History {
 
     fn judge_watched(&self, watched: &Watched) -> Judgement {
         let expected = self.changes.range(watched.revisions.clone()).flat_map(|(revision, changes)| {
-            let inside = changes.iter().filter(|change| watched.keys.contains(&change.key));
+            let inside = changes.iter().filter(|change| watched.wants(change));
             inside.map(move |change| (*revision, change))
         });
         let found = watched.changes.iter().map(|(revision, change)| (*revision, change));
@@ -303,7 +317,12 @@ mod tests {
         let judge = |revisions: &[i64]| {
             let changes = revisions.iter().map(|revision| (*revision, change(*revision))).collect();
             let mut history = history();
-            history.watched(Watched { keys: "k".into().."l".into(), revisions: 3..5, changes });
+            history.watched(Watched {
+                keys: "k".into().."l".into(),
+                without: None,
+                revisions: 3..5,
+                changes,
+            });
             history.judge()
         };
         judge(&[3, 4]).unwrap();

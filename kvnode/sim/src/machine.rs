@@ -7,7 +7,7 @@ use kvnode_member::{
     Disk, Identity, PartName, Parts, PeerApi, Prepared, Recovered, RecoveryError, Runtime as _, Settings,
 };
 use kvnode_metrics::Metrics;
-use kvnode_mvcc::{MemberId, membership::Member};
+use kvnode_mvcc::{Config, MemberId, membership::Member};
 use kvnode_proto::raftpb::{HardState, Message};
 use kvnode_storage::{
     bolt::BoltError,
@@ -24,6 +24,7 @@ use crate::{
     clock::{Clock, MILLISECOND, SECOND},
     leaders::Tenure,
     network::{Outbox, Questions, Reached},
+    oracle::LogEnd,
     random::Random,
     tokens::Tokens,
     world::World,
@@ -135,6 +136,7 @@ pub struct Process {
 /// What a start found.
 pub struct Start {
     pub state: HardState,
+    pub last: LogEnd,
     pub applied: u64,
     pub revision: i64,
     pub was_torn: bool,
@@ -181,6 +183,7 @@ impl Machine {
         let disk = disk_of_member(&self.disk, segment_bytes);
         let (recovered, was_torn) = self.recover(&disk, settings).map_err(|error| error.to_string())?;
         let (state, view) = (recovered.raft.hard_state, recovered.store.view());
+        let last = LogEnd::of(&recovered.raft);
         let clock = world.clock.clone();
         let tokens = Arc::new(Tokens::new(clock.clone()));
         let settings =
@@ -209,7 +212,7 @@ impl Machine {
             log_hangs: false,
             tenure: None,
         });
-        Ok(Start { state, applied: view.applied().0.0, revision: view.revision().0, was_torn })
+        Ok(Start { state, last, applied: view.applied().0.0, revision: view.revision().0, was_torn })
     }
 
     fn recover(&self, disk: &Disk, settings: &Settings) -> Result<(Recovered, bool), RecoveryError> {
@@ -268,8 +271,22 @@ impl Machine {
     }
 }
 
+/// What a member would begin with on a copy of its disk. `None` if there is no log, or none that another member ever heard of.
+pub fn recover_copy(
+    disk: &SimDisk,
+    segment_bytes: u64,
+    config: Config,
+) -> Result<Option<Recovered>, RecoveryError> {
+    let disk = disk_of_member(disk, segment_bytes);
+    if !Wal::exists(&*disk.vfs, &disk.wal_dir)? {
+        return Ok(None);
+    }
+    let found = disk.read()?;
+    if found.is_unborn() { Ok(None) } else { found.recover(String::new(), config).map(Some) }
+}
+
 /// What is on a machine's disk, as a member sees it.
-pub fn disk_of_member(disk: &SimDisk, segment_bytes: u64) -> Disk {
+fn disk_of_member(disk: &SimDisk, segment_bytes: u64) -> Disk {
     let data_dir = DataDir::new("/data");
     let wal_options = WalOptions { segment_bytes, preparation: Preparation::Inline };
     Disk { vfs: Arc::new(disk.clone()), wal_dir: data_dir.wal(), data_dir, wal_options }

@@ -1,18 +1,23 @@
 //! Knows what members promised and what their states were, and judges it.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     hash::{DefaultHasher, Hash as _, Hasher as _},
 };
 
 use bytes::Bytes;
-use kvnode_mvcc::{BUCKETS, KeyHash, Revision, View};
-use kvnode_proto::raftpb::{HardState, Message, MessageType};
+use kvnode_mvcc::{BUCKETS, KeyHash, Lease, Revision, View};
+use kvnode_proto::{
+    etcdserverpb::RangeRequest,
+    raftpb::{HardState, Message, MessageType},
+};
+use kvnode_raft::DurableState;
 
 use crate::{
     checkpoints::Checkpoints,
     clock::SECOND,
     history::{Change, History},
+    holders::lease_of,
 };
 
 /// A broken promise.
@@ -49,6 +54,22 @@ struct Promised {
     term: u64,
     /// Term and candidate of its newest vote.
     vote: (u64, u64),
+    /// The newest term in which it told a leader how far its log goes, and how far that was.
+    log: LogEnd,
+}
+
+/// Where a log ends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogEnd {
+    term: u64,
+    pub index: u64,
+}
+
+impl LogEnd {
+    pub fn of(state: &DurableState) -> Self {
+        let start = Self { term: state.start.term, index: state.start.index };
+        state.entries.last().map_or(start, |entry| Self { term: entry.term, index: entry.index })
+    }
 }
 
 /// A lease with one key, as its holder knows it. Times in microseconds.
@@ -110,6 +131,7 @@ impl Oracle {
         if index.0 % HASH_EVERY != 0 {
             return Ok(());
         }
+        judge_attached(member, view)?;
         let hashes = hashes(view).map_err(|error| Violation(format!("m{member}: {error}")))?;
         match self.hashes.get(&index.0) {
             None => {
@@ -137,6 +159,9 @@ impl Oracle {
         }
         let promised = self.promised.entry(member).or_default();
         promised.term = promised.term.max(message.term);
+        if kind == MessageType::MsgAppResp && !message.reject {
+            promised.log = promised.log.max(LogEnd { term: message.term, index: message.index });
+        }
         let vote = match kind {
             MessageType::MsgVote => Some(message.from),
             MessageType::MsgVoteResp if !message.reject => Some(message.to),
@@ -150,12 +175,17 @@ impl Oracle {
         Ok(())
     }
 
-    /// A member starts from this hard state.
-    pub fn started(&self, member: u64, state: &HardState) -> Judgement {
+    /// A member starts from this hard state and this log.
+    pub fn started(&self, member: u64, state: &HardState, last: LogEnd) -> Judgement {
         let Some(promised) = self.promised.get(&member) else { return Ok(()) };
         let forgot_vote = promised.vote.0 == state.term && promised.vote.1 != state.vote;
-        if state.term < promised.term || forgot_vote {
-            return Err(Violation(format!("m{member} promised {promised:?} and starts with {state:?}")));
+        // A later leader may have replaced the entries.
+        let forgot_entries =
+            state.term.max(last.term) == promised.log.term && last.index < promised.log.index;
+        if state.term < promised.term || forgot_vote || forgot_entries {
+            return Err(Violation(format!(
+                "m{member} promised {promised:?} and starts with {state:?}, {last:?}"
+            )));
         }
         Ok(())
     }
@@ -170,6 +200,12 @@ impl Oracle {
         let until = asked + lives;
         let lease = self.leases.entry(key.clone()).or_insert(Held { lives, until, granted: now, gone: None });
         lease.until = lease.until.max(until);
+    }
+
+    /// A lease that was not seen to end, if there is one.
+    pub fn living_lease(&self) -> Option<i64> {
+        let living = self.leases.iter().filter(|(_, lease)| lease.gone.is_none());
+        lease_of(living.max_by_key(|(_, lease)| lease.until)?.0)
     }
 
     /// Its holder ended the lease, so its key may go at any time.
@@ -253,6 +289,24 @@ fn promises_term(kind: MessageType) -> bool {
     )
 }
 
+/// The keys that would end with a lease are those that name it.
+fn judge_attached(member: u64, view: &View) -> Judgement {
+    // The keys before these never have a lease.
+    let (key, range_end) = (Bytes::from_static(b"l"), Bytes::from_static(b"\0"));
+    let keys =
+        view.range(&RangeRequest { key, range_end, ..RangeRequest::default() }).unwrap_or_default().kvs;
+    let named: BTreeSet<_> =
+        keys.iter().map(|kv| (kv.meta().lease, kv.key())).filter(|(lease, _)| *lease != 0).collect();
+    let of_lease = |lease: Lease| view.lease_keys(lease.id).into_iter().map(move |key| (lease.id.0, key));
+    let attached: BTreeSet<_> = view.leases().into_iter().flat_map(of_lease).collect();
+    match named == attached {
+        true => Ok(()),
+        false => {
+            Err(Violation(format!("the leases of m{member} hold {attached:?}, and its keys name {named:?}")))
+        }
+    }
+}
+
 /// Of everything that does not depend on how far a member has got with forgetting.
 fn hashes(view: &View) -> Result<Hashes, kvnode_mvcc::ReadError> {
     let mut others = DefaultHasher::new();
@@ -283,9 +337,9 @@ mod tests {
         oracle.sent(1, &message(MessageType::MsgAppResp, 4, 2)).unwrap();
         oracle.sent(1, &message(MessageType::MsgVoteResp, 4, 2)).unwrap();
         oracle.sent(1, &message(MessageType::MsgPreVote, 5, 2)).unwrap();
-        oracle.started(1, &HardState { term: 4, vote: 2, commit: 9 }).unwrap();
-        oracle.started(1, &HardState { term: 4, vote: 3, commit: 9 }).unwrap_err();
-        oracle.started(1, &HardState { term: 3, vote: 2, commit: 9 }).unwrap_err();
+        oracle.started(1, &HardState { term: 4, vote: 2, commit: 9 }, LogEnd::default()).unwrap();
+        oracle.started(1, &HardState { term: 4, vote: 3, commit: 9 }, LogEnd::default()).unwrap_err();
+        oracle.started(1, &HardState { term: 3, vote: 2, commit: 9 }, LogEnd::default()).unwrap_err();
         oracle.sent(1, &message(MessageType::MsgVoteResp, 4, 3)).unwrap_err();
     }
 

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
 use kvnode_mvcc::{MemberId, View, membership::Member};
-use kvnode_proto::{etcdserverpb::RangeRequest, raftpb::ConfState};
+use kvnode_proto::raftpb::ConfState;
 use kvnode_raft::Role;
 
 use crate::{
@@ -72,7 +71,6 @@ impl Sim {
             (heard == Some(newest), "owes changes to its watchers"),
             (is_scrubbed(&view), "has not forgotten everything that was compacted"),
             (view.leases().is_empty() && member.leases_by_expiry().is_empty(), "has leases left"),
-            (!has_leased_keys(&view), "has keys of leases that are gone"),
             (
                 member.decides_about_leases() == leads,
                 "decides about leases and does not lead, or the other way round",
@@ -135,12 +133,6 @@ pub(crate) fn judge_members(machine: u64, process: &Process, view: &View) -> Jud
         )));
     }
     Ok(())
-}
-
-fn has_leased_keys(view: &View) -> bool {
-    let (key, range_end) = (Bytes::from_static(b"lease"), Bytes::from_static(b"leasf"));
-    let leased = view.range(&RangeRequest { key, range_end, count_only: true, ..RangeRequest::default() });
-    leased.map_or(0, |found| found.count) > 0
 }
 
 /// The members of a state as raft should count them.

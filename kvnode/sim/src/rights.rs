@@ -12,8 +12,8 @@ use kvnode_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
         AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest,
-        AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, PutRequest,
-        RangeRequest, RequestOp, TxnRequest, request_op::Request,
+        AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, Compare,
+        DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request,
     },
 };
 
@@ -25,6 +25,12 @@ use crate::{
 };
 
 const GUEST: &str = "guest";
+
+/// Keys of a room.
+const KEYS: u64 = 5;
+
+/// How often the guest comes while it has a right.
+const VISITS: usize = 2;
 
 /// Switches authentication on, then gives a guest the right to one room after the other and takes it away again, for ever.
 pub async fn run(world: Rc<World>) {
@@ -38,39 +44,42 @@ pub async fn run(world: Rc<World>) {
         if world.phase.get() == Phase::Rest {
             continue;
         }
-        let room = Bytes::from(format!("room{}", world.number()));
-        visit(&mut guest, &room, Right::None).await;
-        let is_certain = insist(&mut root, &grant(&room)).await;
-        visit(&mut guest, &room, Right::Given).await;
-        insist(&mut root, &revoke(&room)).await;
+        let room = Room(world.number());
+        let right = [Type::Read, Type::Write, Type::Readwrite][world.below(3) as usize];
+        visit(&mut guest, &room, None).await;
+        let is_certain = insist(&mut root, &room.grant(right)).await;
+        for _ in 0..VISITS {
+            visit(&mut guest, &room, Some(right)).await;
+        }
+        insist(&mut root, &room.revoke()).await;
         // Else an attempt to give the right may still be on its way.
         if is_certain {
-            visit(&mut guest, &room, Right::None).await;
+            visit(&mut guest, &room, None).await;
         }
     }
 }
 
-/// Whether the guest may enter a room.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Right {
-    Given,
-    None,
-}
+/// An interval of keys that no other room has.
+struct Room(u64);
 
-fn grant(room: &Bytes) -> Command {
-    let permission =
-        Permission { perm_type: Type::Readwrite as i32, key: room.clone(), range_end: Bytes::new() };
-    let request = AuthRoleGrantPermissionRequest { name: GUEST.to_owned(), perm: Some(permission) };
-    Command::AuthRoleGrantPermission(request)
-}
+impl Room {
+    fn key(&self, number: u64) -> Bytes {
+        format!("room{}/{number}", self.0).into()
+    }
 
-fn revoke(room: &Bytes) -> Command {
-    let request = AuthRoleRevokePermissionRequest {
-        role: GUEST.to_owned(),
-        key: room.clone(),
-        range_end: Bytes::new(),
-    };
-    Command::AuthRoleRevokePermission(request)
+    fn grant(&self, right: Type) -> Command {
+        let perm = Some(Permission { perm_type: right as i32, key: self.key(0), range_end: self.key(KEYS) });
+        Command::AuthRoleGrantPermission(AuthRoleGrantPermissionRequest { name: GUEST.to_owned(), perm })
+    }
+
+    fn revoke(&self) -> Command {
+        let (key, range_end) = (self.key(0), self.key(KEYS));
+        Command::AuthRoleRevokePermission(AuthRoleRevokePermissionRequest {
+            role: GUEST.to_owned(),
+            key,
+            range_end,
+        })
+    }
 }
 
 /// What makes root, the guest and their roles.
@@ -114,28 +123,66 @@ fn alone(request: Request) -> TxnRequest {
     TxnRequest { success: vec![RequestOp { request: Some(request) }], ..TxnRequest::default() }
 }
 
-/// Reads or writes in a room, at any member. Some hide what they do in transactions.
-async fn visit(guest: &mut User, room: &Bytes, right: Right) {
-    let world = Rc::clone(&guest.world);
-    let outcome = if world.chance(500) {
-        let value = Bytes::from(format!("visit{}", world.number()));
-        let put = PutRequest { key: room.clone(), value, ..PutRequest::default() };
-        let command = match world.below(2) {
-            0 => Command::Put(put),
-            _ => Command::Txn(alone(Request::RequestTxn(alone(Request::RequestPut(put))))),
+/// Something that the guest does in a room.
+struct Visit {
+    request: Request,
+    /// What it takes.
+    needs: Type,
+    /// Whether it reaches beyond the keys of the room.
+    is_outside: bool,
+}
+
+impl Visit {
+    fn draw(world: &World, room: &Room) -> Self {
+        let (first, last) = (world.below(KEYS + 1), world.below(KEYS + 1));
+        let (key, range_end) = (room.key(first.min(last)), room.key(first.max(last) + 1));
+        let (prev_kv, is_outside) = (world.chance(300), first.max(last) == KEYS);
+        let writes = if prev_kv { Type::Readwrite } else { Type::Write };
+        let (request, needs) = match world.below(5) {
+            0 => {
+                let (key, value) = (room.key(first.max(last)), format!("visit{}", world.number()).into());
+                (Request::RequestPut(PutRequest { key, value, prev_kv, ..PutRequest::default() }), writes)
+            }
+            1 => (Request::RequestDeleteRange(DeleteRangeRequest { key, range_end, prev_kv }), writes),
+            2 => {
+                let compare = vec![Compare { key, range_end, ..Compare::default() }];
+                (Request::RequestTxn(TxnRequest { compare, ..TxnRequest::default() }), Type::Read)
+            }
+            _ => (
+                Request::RequestRange(RangeRequest { key, range_end, ..RangeRequest::default() }),
+                Type::Read,
+            ),
         };
-        guest.propose(command).await.map(|outcome| outcome.map(drop))
-    } else {
-        let range = RangeRequest { key: room.clone(), ..RangeRequest::default() };
-        guest.range(range).await.map(|outcome| outcome.map(drop))
+        Self { request, needs, is_outside }
+    }
+
+    fn is_allowed(&self, right: Option<Type>) -> bool {
+        !self.is_outside && right.is_some_and(|right| right == self.needs || right == Type::Readwrite)
+    }
+}
+
+/// Reads or writes in a room, at any member. Some hide what they do in transactions.
+async fn visit(guest: &mut User, room: &Room, right: Option<Type>) {
+    let world = Rc::clone(&guest.world);
+    let visit = Visit::draw(&world, room);
+    let outcome = match visit.request.clone() {
+        Request::RequestRange(range) => guest.range(range).await.map(|outcome| outcome.map(drop)),
+        request => {
+            let command = match request {
+                Request::RequestPut(put) if world.chance(500) => Command::Put(put),
+                Request::RequestDeleteRange(delete) if world.chance(500) => Command::DeleteRange(delete),
+                request => Command::Txn(alone(Request::RequestTxn(alone(request)))),
+            };
+            guest.propose(command).await.map(|outcome| outcome.map(drop))
+        }
     };
     let Some(outcome) = outcome else { return };
     world.stats.borrow_mut().visits += 1;
     let denied = MemberError::Apply(AuthError::PermissionDenied.into());
-    let what = match (right, outcome) {
-        (Right::Given, Err(error)) if error == denied => "a right that was given is not known",
-        (Right::None, Ok(())) => "a right was used that was not given, or was taken away",
+    let what = match (visit.is_allowed(right), outcome) {
+        (true, Err(error)) if error == denied => "a right that was given is not known",
+        (false, Ok(())) => "a right was used that was not given, or was taken away",
         _ => return,
     };
-    world.judge(Err(Violation(format!("{what}: {room:?}"))));
+    world.judge(Err(Violation(format!("{what}: {right:?}, {:?}", visit.request))));
 }

@@ -9,12 +9,11 @@ use kvnode_raft::DurableState;
 use kvnode_storage::{
     layout::DataDir,
     vfs::{SimDisk, Vfs as _, read_file},
-    wal::Wal,
 };
 
 use crate::{
     checkpoints::image,
-    machine::disk_of_member,
+    machine::recover_copy,
     oracle::{Judgement, Violation},
     random::Random,
     sim::Sim,
@@ -54,22 +53,15 @@ impl Sim {
     }
 }
 
-/// What a member begins with, and the checkpoint that it would write at once. `None` if there is no log, or none that another
-/// member ever heard of.
+/// What a member begins with, and the checkpoint that it would write at once.
 fn start(
     disk: &SimDisk,
     segment_bytes: u64,
     config: Config,
 ) -> Result<Option<(DurableState, Vec<u8>)>, RecoveryError> {
-    let disk = disk_of_member(disk, segment_bytes);
-    if !Wal::exists(&*disk.vfs, &disk.wal_dir)? {
+    let Some(Recovered { raft, store, .. }) = recover_copy(disk, segment_bytes, config)? else {
         return Ok(None);
-    }
-    let found = disk.read()?;
-    if found.is_unborn() {
-        return Ok(None);
-    }
-    let Recovered { raft, store, .. } = found.recover(String::new(), config)?;
+    };
     let state = image(&store.view()).map_err(InstallError::from)?;
     Ok(Some((raft, state)))
 }

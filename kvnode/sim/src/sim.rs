@@ -35,7 +35,7 @@ use crate::{
     rest, rights,
     stats::Stats,
     tasks::Tasks,
-    watchers,
+    transactions, watchers,
     world::{Judge, Newcomer, Phase, World},
 };
 
@@ -111,6 +111,8 @@ pub struct Sim {
     /// Machines by their members.
     pub(crate) addresses: BTreeMap<MemberId, u64>,
     pub(crate) healed_at: u64,
+    /// Dice of their own, so that no run depends on the drills.
+    pub(crate) drills: Random,
 }
 
 impl Sim {
@@ -135,6 +137,7 @@ impl Sim {
             events: 0,
             addresses: BTreeMap::new(),
             healed_at: 0,
+            drills: Random::new(settings.seed.rotate_left(32)),
         };
         let member = |machine: u64| {
             let peer_urls = vec![url(machine)];
@@ -164,6 +167,9 @@ impl Sim {
             watchers::run(world()).boxed_local(),
             administrator::run(world()).boxed_local(),
         ];
+        if self.settings.judge == Judge::Own {
+            clients.push(transactions::run(world()).boxed_local());
+        }
         if with_rights {
             clients.push(rights::run(world()).boxed_local());
         }
@@ -396,6 +402,7 @@ impl Sim {
         }
         self.judge_part(machine, part)?;
         self.send(machine)?;
+        self.drill(machine, part)?;
         self.plan(machine);
         if is_trapped {
             self.world.note(|| format!("{part:?} of m{machine} stands still"));
@@ -510,7 +517,7 @@ impl Sim {
         world.note(|| format!("m{machine} starts with {:?}, applied {}", start.state, start.applied));
         world.stats.borrow_mut().restarts += u64::from(again);
         world.stats.borrow_mut().torn_tails += u64::from(start.was_torn);
-        world.oracle.borrow().started(machine, &start.state)?;
+        world.oracle.borrow().started(machine, &start.state, start.last)?;
         disturb::fail_again(&world, home);
         if let Some(process) = &mut home.process {
             for task in std::mem::take(&mut process.parts.tasks) {

@@ -27,6 +27,8 @@ stats! {
     reads,
     /// Operations whose outcome is not known, or that were refused.
     unknown,
+    /// Transactions of every shape that were held against the model.
+    transactions,
     /// Changes that clients heard of by watching.
     watched,
     /// Leases granted.
@@ -73,6 +75,8 @@ stats! {
     hashes_compared,
     /// Equal checkpoints compared at equal indexes.
     checkpoints_compared,
+    /// Copies of a disk, as a power cut could have left it, that held all that was promised.
+    drills,
     /// Bits that rotted on a disk from which the member then refused to start.
     rotten,
     /// Runs that ended without a quorum of any membership that a member knows.

@@ -66,6 +66,7 @@ pub fn coverage(total: &Stats) -> Result<(), Violation> {
         ("acknowledged writes", total.writes, 10000),
         ("linearizable reads", total.reads, 10000),
         ("operations of unknown outcome", total.unknown, 1000),
+        ("transactions of every shape", total.transactions, 5000),
         ("changes heard by watching", total.watched, 5000),
         ("leases", total.leases, 1000),
         ("renewed leases", total.renewals, 4000),
@@ -86,6 +87,7 @@ pub fn coverage(total: &Stats) -> Result<(), Violation> {
         ("leaders moved", total.transfers, 200),
         ("hashes compared", total.hashes_compared, 8000),
         ("checkpoints compared", total.checkpoints_compared, 1000),
+        ("drills of a power cut", total.drills, 3000),
         ("bits whose rotting was noticed", total.rotten, 1500),
     ];
     if total.quorums_gone * 50 > total.lost_members {

@@ -5,10 +5,10 @@ use std::rc::Rc;
 use bytes::Bytes;
 use futures::future::{Either, select};
 use kvnode_mvcc::{
-    ChangeKind,
+    ChangeKind, Record,
     watch::{AnswerKind, WatchAnswer, WatchEvent},
 };
-use kvnode_proto::etcdserverpb::WatchCreateRequest;
+use kvnode_proto::etcdserverpb::{WatchCreateRequest, watch_create_request::FilterType};
 use tokio::sync::mpsc;
 
 use crate::{
@@ -84,7 +84,7 @@ pub async fn run(world: Rc<World>) {
     loop {
         let (subject, start) = (subject(&world), start(&world));
         let keys = interval(&subject.0, &subject.1);
-        let mut watched = Watched { keys, revisions: start..start, changes: Vec::new() };
+        let mut watched = Watched { keys, without: None, revisions: start..start, changes: Vec::new() };
         for _ in 0..1 + world.below(4) {
             let request = create(subject.clone(), watched.revisions.end);
             if world.phase.get() == Phase::Rest || !follow(&world, request, &mut watched).await {
@@ -115,10 +115,44 @@ fn start(world: &World) -> i64 {
     [next, next, next - 10, next - 40, oracle.compacted][world.below(5) as usize].max(2)
 }
 
+/// A second watcher on the same stream, which wants other things: no keys as they were before, and maybe one kind of change alone.
+struct Neighbour {
+    request: WatchCreateRequest,
+    watched: Watched,
+}
+
+impl Neighbour {
+    const ID: i64 = 7;
+
+    fn draw(world: &World) -> Self {
+        let (without, filters) = match world.below(3) {
+            0 => (Some(ChangeKind::Put), vec![FilterType::Noput as i32]),
+            1 => (Some(ChangeKind::Delete), vec![FilterType::Nodelete as i32]),
+            _ => (None, Vec::new()),
+        };
+        let (subject, start) = (subject(world), start(world));
+        let keys = interval(&subject.0, &subject.1);
+        let request =
+            WatchCreateRequest { watch_id: Self::ID, prev_kv: false, filters, ..create(subject, start) };
+        Self { request, watched: Watched { keys, without, revisions: start..start, changes: Vec::new() } }
+    }
+
+    fn hears(&mut self, machine: u64, answer: &WatchAnswer) -> Judgement {
+        if let Some(event) = answer.events.iter().find(|event| event.prev_kv.is_some()) {
+            return Err(Violation(format!(
+                "a watcher of m{machine} is shown what it did not ask for: {event:?}"
+            )));
+        }
+        note(machine, self.request.start_revision, answer, &mut self.watched)
+    }
+}
+
 /// Watches at one member for a while. Returns whether the watcher may go on elsewhere: what it needs was not compacted.
 async fn follow(world: &World, request: WatchCreateRequest, watched: &mut Watched) -> bool {
     let mut watch = Watch::new(&request);
-    let may_go_on = hear_out(world, request, watched, &mut watch).await;
+    let mut neighbour = Neighbour::draw(world);
+    let may_go_on = hear_out(world, request, watched, &mut watch, &mut neighbour).await;
+    world.oracle.borrow_mut().history.watched(neighbour.watched);
     if let Some(report) = &world.report {
         report.borrow_mut().watched(watch);
     }
@@ -130,11 +164,13 @@ async fn hear_out(
     request: WatchCreateRequest,
     watched: &mut Watched,
     watch: &mut Watch,
+    neighbour: &mut Neighbour,
 ) -> bool {
     let (answers, mut heard) = mpsc::channel(1 + world.below(3) as usize);
     let (clock, leaves) = (world.clock.clone(), world.clock.micros() + world.below(5 * SECOND));
     let start = request.start_revision;
-    let serve = move |member: Reached| serve(clock, member, request, answers);
+    let requests = [request, neighbour.request.clone()];
+    let serve = move |member: Reached| serve(clock, member, requests, answers);
     let Some(machine) = world.random.borrow_mut().pick(&world.wires.running()) else { return true };
     // It answers nothing but on the stream.
     let mut stream = Box::pin(world.wires.call(machine, serve));
@@ -144,10 +180,15 @@ async fn hear_out(
             Either::Left((Some(answer), _)) => answer,
             _ => return true,
         };
+        if answer.watch_id == Neighbour::ID {
+            world.judge(neighbour.hears(machine, &answer));
+            continue;
+        }
         if matches!(answer.kind, AnswerKind::Compacted(_)) {
             return false;
         }
         watch.heard(&answer);
+        world.judge(judge_before(machine, &answer, world.oracle.borrow().compacted));
         world.judge(note(machine, start, &answer, watched));
         if world.clock.micros() > leaves {
             return true;
@@ -159,12 +200,20 @@ async fn hear_out(
     }
 }
 
-/// Whether the key is shown as it was before, if at all.
-fn is_after(event: &WatchEvent) -> bool {
-    let (now, before) = (event.kv.meta(), event.prev_kv.as_ref().map(|before| before.meta()));
-    before.is_none_or(|before| {
-        let follows = event.kind == ChangeKind::Delete || now.version == before.version + 1;
-        before.mod_revision < now.mod_revision && follows
+/// Each event shows the key as it was before, unless the key is new or that was compacted.
+fn judge_before(machine: u64, answer: &WatchAnswer, compacted: i64) -> Judgement {
+    let is_right = |event: &WatchEvent| {
+        let now = event.kv.meta();
+        match event.prev_kv.as_ref().map(Record::meta) {
+            None => now.version == 1 || now.mod_revision <= compacted,
+            Some(before) => {
+                let follows = event.kind == ChangeKind::Delete || now.version == before.version + 1;
+                before.mod_revision < now.mod_revision && follows
+            }
+        }
+    };
+    answer.events.iter().find(|event| !is_right(event)).map_or(Ok(()), |event| {
+        Err(Violation(format!("a watcher of m{machine} is not shown what was there before: {event:?}")))
     })
 }
 
@@ -173,11 +222,6 @@ fn note(machine: u64, start: i64, answer: &WatchAnswer, watched: &mut Watched) -
     let wrong = |what: &str, revision: i64, next: i64| {
         Err(Violation(format!("a watcher of m{machine} that waits for {next} hears of {what} {revision}")))
     };
-    if let Some(event) = answer.events.iter().find(|event| !is_after(event)) {
-        return Err(Violation(format!(
-            "a watcher of m{machine} is shown what was not there before: {event:?}"
-        )));
-    }
     for (revision, changes) in by_revision(answer) {
         if revision < watched.revisions.end {
             return wrong("changes at", revision, watched.revisions.end);
@@ -199,11 +243,13 @@ fn note(machine: u64, start: i64, answer: &WatchAnswer, watched: &mut Watched) -
 async fn serve(
     clock: Clock,
     member: Reached,
-    request: WatchCreateRequest,
+    requests: [WatchCreateRequest; 2],
     answers: mpsc::Sender<WatchAnswer>,
 ) {
     let mut watching = member.watches().open();
-    watching.with(|stream, hub| stream.create(hub, &request, Ok(())));
+    for request in &requests {
+        watching.with(|stream, hub| stream.create(hub, request, Ok(())));
+    }
     loop {
         let answer = match select(Box::pin(watching.answer()), clock.pass(SECOND)).await {
             Either::Left((answer, _)) => Some(answer),

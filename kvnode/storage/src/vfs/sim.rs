@@ -140,8 +140,13 @@ impl SimDisk {
 
     /// Cuts the power of this disk for good and returns what a machine would find on it afterwards.
     pub fn crash(&self, seed: u64) -> SimDisk {
-        let mut state = lock(&self.state);
-        state.powered = false;
+        lock(&self.state).powered = false;
+        self.image(seed)
+    }
+
+    /// What a machine would find on this disk if its power were cut now.
+    pub fn image(&self, seed: u64) -> SimDisk {
+        let state = lock(&self.state);
         let mut dice = Dice(seed);
         // Files without a name are gone; only their numbers stay taken.
         let mut nodes = vec![Node::File(FileNode::default()); state.nodes.len()];
