@@ -192,7 +192,7 @@ async fn drain<T: Message>(mut answers: Streaming<T>, seat: &Seat) -> Result<(),
 /// Puts every key that a load expects.
 pub async fn fill(connection: &Connection, cell: &Cell) -> Result<()> {
     let (value, at_once) = (value(cell), FILLING.min(FILLING_BYTES / cell.value_bytes));
-    let batches = (0..cell.keys).step_by(at_once).map(|first| {
+    let batches = (cell.new_keys()..cell.keys).step_by(at_once).map(|first| {
         let mut kv = connection.kv();
         let batch = puts((first..cell.keys.min(first + at_once)).map(key), &value);
         async move { kv.txn(batch).await }

@@ -63,7 +63,7 @@ pub const CELLS: &[Cell] = &[
         .beside(Cycle(&[ListStream]), 1),
     cell("put during snapshots", Cycle(&[Put]), 100).keys(100_000).beside(Cycle(&[Snapshot]), 1),
     cell("put with a compaction a second", Cycle(&[Put]), 100).keys(100_000).beside(Cycle(&[Compact]), 1),
-    cell("put with a defragmentation a second", Cycle(&[Put]), 100)
+    cell("put with a defragmentation (a checkpoint) a second", Cycle(&[Put]), 100)
         .keys(100_000)
         .beside(Cycle(&[Defragment]), 1),
     cell("a member has missed 100 k keys", CatchUp, 0).members(3).keys(100_000),
@@ -72,7 +72,7 @@ pub const CELLS: &[Cell] = &[
     cell("10 k keys, each put once", Fill, 500),
     cell("100 k keys, each put once", Fill, 500).keys(100_000),
     cell("1 M keys, each put once", Fill, 500).keys(1_000_000).headline(),
-    cell("5 M keys, each put once", Fill, 500).keys(5_000_000),
+    cell("5 M keys, the last 100 k put one by one", Fill, 500).keys(5_000_000).timed(100_000),
 ];
 
 /// One load on one kind of cluster.
@@ -90,6 +90,8 @@ pub struct Cell {
     pub cores: Cores,
     /// Keys that are there before, or that [`Load::Fill`] puts.
     pub keys: usize,
+    /// The most keys that [`Load::Fill`] puts. The others are there before.
+    pub timed: usize,
     pub value_bytes: usize,
     /// Whether it belongs to the short run and to the table at the head of the page.
     pub headline: bool,
@@ -162,6 +164,7 @@ const fn cell(what: &'static str, load: Load, clients: usize) -> Cell {
         transport: Transport::Plain,
         cores: Cores::Apart,
         keys: KEYS,
+        timed: usize::MAX,
         value_bytes: VALUE_BYTES,
         headline: false,
     }
@@ -186,6 +189,16 @@ impl Cell {
     const fn keys(mut self, keys: usize) -> Self {
         self.keys = keys;
         self
+    }
+
+    const fn timed(mut self, keys: usize) -> Self {
+        self.timed = keys;
+        self
+    }
+
+    /// How many keys the load itself brings.
+    pub fn new_keys(&self) -> usize {
+        if self.load == Fill { self.keys.min(self.timed) } else { 0 }
     }
 
     const fn values(mut self, bytes: usize) -> Self {

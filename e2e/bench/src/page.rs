@@ -97,7 +97,7 @@ const METHOD: &str = "
 
 Each cell starts fresh clusters of both servers in turn (kvnode, etcd, etcd, kvnode), fills them with 10,000 keys unless the
 cell names a number, and lets its clients send one request after the other. Values have 256 bytes unless the cell names a size.
-Ten clients share a connection, and of three members all serve clients. The servers share one core and the load generator has another;
+Ten clients share a connection, which sends together what is ready together, as Go's clients do, and of three members all serve clients. The servers share one core and the load generator has another;
 \"shared cores\" means that everything runs on both. With TLS, gRPC has a port of its own
 (`--listen-client-http-urls`), on which etcd is several times faster than on a shared one. Data is synced to disk as both servers do it by default. One cell puts
 with etcd's own `benchmark` instead, and shows whether the two load generators agree.

@@ -86,7 +86,7 @@ impl Lab {
         }
         let leader = leader(&clusters[0], trust.as_ref()).await?;
         let connections = connect(cell, &clusters[0], leader, trust.as_ref()).await?;
-        if !matches!(cell.load, Load::Fill | Load::CatchUp | Load::Rest) {
+        if !matches!(cell.load, Load::CatchUp | Load::Rest) {
             fill(&connections[0], cell).await?;
         }
         let mut measures = match cell.load {
@@ -156,7 +156,7 @@ impl Lab {
         let (connections, connections_beside) = connections.split_at(connections.len() - beside);
         let gate = Arc::new(Barrier::new(cell.clients + beside + 1));
         let pace = match cell.load {
-            Load::Fill => Pace::new(&gate, FOR_EVER, cell.keys / cell.clients),
+            Load::Fill => Pace::new(&gate, FOR_EVER, cell.new_keys() / cell.clients),
             _ => Pace::new(&gate, self.lasting, usize::MAX),
         };
         let mut clients = hire(cell.load, cell.clients, cell, connections, &pace, &Arc::default());
