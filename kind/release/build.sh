@@ -33,16 +33,16 @@ compile() {
   export RUSTFLAGS="--remap-path-prefix=$source=/kvnode --remap-path-prefix=$cargo=/cargo"
   export CFLAGS="-ffile-prefix-map=$source=/kvnode -ffile-prefix-map=$cargo=/cargo"
   export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
-  export CARGO_TARGET_DIR=$source/target CARGO_INCREMENTAL=0 CARGO_PROFILE_RELEASE_STRIP=debuginfo
+  export CARGO_TARGET_DIR=$source/target CARGO_INCREMENTAL=0 CARGO_PROFILE_SHIPPED_STRIP=debuginfo
   # Programs tell it with their version.
   export KVNODE_COMMIT=$COMMIT
   cd "$source"
   for machine in "${MACHINES[@]}"; do
-    cargo auditable build --release --locked --target "$machine-unknown-linux-gnu" "${PROGRAMS[@]/#/--package=}"
+    cargo auditable build --profile shipped --locked --target "$machine-unknown-linux-gnu" "${PROGRAMS[@]/#/--package=}"
   done
 }
 
-program() { echo "$1/target/${MACHINES[$2]}-unknown-linux-gnu/release/$3"; }
+program() { echo "$1/target/${MACHINES[$2]}-unknown-linux-gnu/shipped/$3"; }
 
 # archive SOURCE ARCHITECTURE PROGRAM FILE: the program with its licence.
 archive() {
