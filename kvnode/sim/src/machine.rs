@@ -127,6 +127,8 @@ pub struct Process {
     steps: (u64, u64),
     /// Highest applied index that was judged.
     pub judged: u64,
+    /// The index at which it last applied a change of the members, until a drill has looked for it; else 0.
+    pub members_changed: u64,
     /// Whether the log was caught at work by a disk that hangs.
     pub log_hangs: bool,
     /// Its tenure, if it led at its last step.
@@ -209,6 +211,7 @@ impl Machine {
             timers: Default::default(),
             steps: (0, 0),
             judged: 0,
+            members_changed: 0,
             log_hangs: false,
             tenure: None,
         });

@@ -541,12 +541,13 @@ impl Sim {
 
     /// Puts what a member sent on the network.
     fn send(&mut self, from: u64) -> Judgement {
-        let Some(process) = self.machines.get(&from).and_then(|machine| machine.process.as_ref()) else {
+        let Some(process) = self.machines.get_mut(&from).and_then(|machine| machine.process.as_mut()) else {
             return Ok(());
         };
         let (messages, members) = process.outbox.take();
         if let Some(members) = members {
             let index = process.member.reader().view().applied().0.0;
+            process.members_changed = index;
             self.world.members.borrow_mut().note(index, members);
         }
         for message in messages {

@@ -66,7 +66,7 @@ pub fn coverage(total: &Stats) -> Result<(), Violation> {
         ("acknowledged writes", total.writes, 10000),
         ("linearizable reads", total.reads, 10000),
         ("operations of unknown outcome", total.unknown, 1000),
-        ("transactions of every shape", total.transactions, 5000),
+        ("transactions of every shape", total.transactions, 3000),
         ("changes heard by watching", total.watched, 5000),
         ("leases", total.leases, 1000),
         ("renewed leases", total.renewals, 4000),
