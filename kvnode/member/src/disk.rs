@@ -119,8 +119,26 @@ impl Disk {
             path: member,
             source,
         })?;
+        self.sync_folders()?;
         let metadata = Metadata { node_id: identity.member.0, cluster_id: identity.cluster.0 };
         Wal::create(Arc::clone(&self.vfs), &self.wal_dir, metadata, self.wal_options)
+    }
+
+    /// Makes the names durable that this process finds. The process before it may have been killed after it made a folder or
+    /// renamed a file, and before it synced that.
+    fn sync_folders(&self) -> Result<(), WalError> {
+        let (vfs, root) = (&*self.vfs, self.data_dir.root());
+        for folder in [self.data_dir.snap(), self.data_dir.member(), root.to_owned()] {
+            let synced = vfs
+                .exists(&folder)
+                .and_then(|is_there| if is_there { vfs.sync_dir(&folder) } else { Ok(()) });
+            synced.map_err(|source| WalError::Io { action: "sync", path: folder, source })?;
+        }
+        // The folders above these may belong to another user, who has then made them.
+        for folder in [root, &self.wal_dir] {
+            let _ = vfs::sync_parent(vfs, folder);
+        }
+        Ok(())
     }
 
     /// Reads a disk that was a member's before: newest checkpoint, then the log behind it.
@@ -129,6 +147,7 @@ impl Disk {
     /// Another process has the log, the files are damaged, or the disk refused.
     pub fn read(&self) -> Result<Found, RecoveryError> {
         let taken = Wal::take(Arc::clone(&self.vfs), &self.wal_dir)?;
+        self.sync_folders()?;
         let (checkpoint, mark) = self.open_checkpoint()?;
         let (wal, replay) = taken.open(&mark, self.wal_options)?;
         if let Some(torn) = &replay.torn {
