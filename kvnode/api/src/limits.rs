@@ -107,5 +107,5 @@ pub const STOP_GRACE_SECONDS: u64 = 5;
 
 /// Tasks that a thread for clients runs at most before it looks at its sockets and lets tasks go on that gave way. The first
 /// request of a batch gives way before it wakes raft, so tokio's 61 would cut a burst into small groups with a sync each. A thread
-/// with fewer tasks to run looks at once.
-pub const TASKS_BETWEEN_EVENTS: u32 = 1024;
+/// with fewer tasks to run looks at once. More would save little, and hold up watchers that catch up and the requests of other threads.
+pub const TASKS_BETWEEN_EVENTS: u32 = 256;

@@ -17,7 +17,7 @@ pub enum MemberError {
     /// This member does not lead, and only the leader can do it.
     #[error("etcdserver: not leader")]
     NotLeader,
-    /// No leader came in time to take the request. It did not happen. (etcd: raft's `Propose` waits with the request's own
+    /// No leader came in time to take the request, though raft may have taken it since. (etcd: raft's `Propose` waits with the request's own
     /// deadline, and the text is that of Go's `context`.)
     #[error("context deadline exceeded")]
     NotProposed,

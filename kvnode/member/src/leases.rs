@@ -21,6 +21,7 @@ use kvnode_proto::etcdserverpb::{
 };
 use kvnode_raft::Role;
 use parking_lot::Mutex;
+use tokio::sync::RwLock;
 use tracing::{debug, warn};
 
 use super::{LocalMember, MemberError, Runtime, limits, reads::Awaits};
@@ -56,8 +57,9 @@ pub(crate) struct LeaderLeases {
     inner: Mutex<Inner>,
     epoch: Instant,
     checkpointing: LeaseCheckpointing,
-    /// Held while remaining times are written down, so that they reach the log in the order in which they were decided.
-    writing: futures::lock::Mutex<()>,
+    /// Held alone while remaining times are written down, and together by renewals that take them back. So both reach the log in
+    /// the order in which they were decided.
+    writing: RwLock<()>,
 }
 
 struct Inner {
@@ -73,7 +75,7 @@ impl LeaderLeases {
     /// The time counts from `epoch`.
     pub(crate) fn new(leases: Vec<Lease>, checkpointing: LeaseCheckpointing, epoch: Instant) -> Self {
         let inner = Inner { clock: LeaseClock::new(leases, checkpointing), over: 0, confirmed: None };
-        Self { inner: Mutex::new(inner), epoch, checkpointing, writing: futures::lock::Mutex::default() }
+        Self { inner: Mutex::new(inner), epoch, checkpointing, writing: RwLock::default() }
     }
 
     /// Does something with the clock, which is told the time in its own terms.
@@ -173,7 +175,8 @@ impl<R: Runtime> LocalMember<R> {
     }
 
     async fn checkpoint_leases(&self, term: u64) {
-        let _writing = self.shared.leases.writing.lock().await;
+        // Expiry must not wait for renewals. The next look will do.
+        let Ok(_writing) = self.shared.leases.writing.try_write() else { return };
         let due = |clock: &mut LeaseClock, now| clock.due_checkpoints(now, CHECKPOINTS_AT_ONCE);
         let due = self.shared.leases.at(self.runtime.now(), due);
         if !due.is_empty()
@@ -282,6 +285,7 @@ impl<R: Runtime> LocalMember<R> {
         if !leases.is_primary() {
             return Err(MemberError::NotLeader);
         }
+        let arrived = self.runtime.now().saturating_duration_since(leases.epoch);
         self.ensure_leadership().await?;
         // One that is known needs no waiting. One that is not may be committed and not applied, or the next leader granted it,
         // of which a leader that is cut off hears last. (etcd calls it unknown then.)
@@ -289,13 +293,13 @@ impl<R: Runtime> LocalMember<R> {
             self.decides(Awaits::State).await?;
         }
         loop {
-            match leases.at(self.runtime.now(), |clock, now| clock.renew(id, now)) {
+            match leases.at(self.runtime.now(), |clock, now| clock.renew(id, arrived, now)) {
                 Ok(ttl_seconds) => {
                     self.shared.metrics.lease.renewed.inc();
                     return Ok(ttl_seconds);
                 }
                 Err(RenewError::Checkpointed) => {
-                    let _writing = leases.writing.lock().await;
+                    let _writing = leases.writing.read().await;
                     let forgotten = vec![LeaseCheckpoint { id: id.0, remaining_ttl: 0 }];
                     self.write_checkpoints(self.shared.leader().term, forgotten).await?;
                 }

@@ -53,6 +53,23 @@ struct Timer {
     expiry: Duration,
     /// When it is looked at next: its expiry, or later if its revocation was proposed.
     due: Duration,
+    /// When its remaining time is written down next, if ever.
+    checkpoint_due: Option<Duration>,
+    /// Whether a checkpoint of it was handed out and is not applied yet.
+    is_checkpointing: bool,
+}
+
+impl Timer {
+    /// Of a member that does not decide.
+    fn idle(lease: Lease) -> Self {
+        Self {
+            lease,
+            expiry: Duration::MAX,
+            due: Duration::MAX,
+            checkpoint_due: None,
+            is_checkpointing: false,
+        }
+    }
 }
 
 /// The leader's view of when leases run out. On other members it only remembers the leases.
@@ -71,9 +88,7 @@ impl LeaseClock {
     /// A clock for the leases that exist, on a member that is not the leader.
     #[must_use]
     pub fn new(leases: Vec<Lease>, checkpoints: LeaseCheckpointing) -> Self {
-        let forever = Duration::MAX;
-        let timers =
-            leases.into_iter().map(|lease| (lease.id, Timer { lease, expiry: forever, due: forever }));
+        let timers = leases.into_iter().map(|lease| (lease.id, Timer::idle(lease)));
         Self {
             checkpoints,
             timers: timers.collect(),
@@ -95,7 +110,7 @@ impl LeaseClock {
         for change in changes {
             match *change {
                 LeaseChange::Granted(lease) => {
-                    self.timers.insert(lease.id, Timer { lease, expiry: Duration::MAX, due: Duration::MAX });
+                    self.timers.insert(lease.id, Timer::idle(lease));
                     if self.primary {
                         self.refresh(lease.id, now, Duration::ZERO);
                     }
@@ -103,7 +118,7 @@ impl LeaseClock {
                 LeaseChange::Revoked(id) => self.forget(id),
                 LeaseChange::Checkpointed(lease) => {
                     if let Some(timer) = self.timers.get_mut(&lease.id) {
-                        timer.lease = lease;
+                        (timer.lease, timer.is_checkpointing) = (lease, false);
                         self.schedule_checkpoint(lease.id, now);
                     }
                 }
@@ -129,25 +144,26 @@ impl LeaseClock {
         self.due.clear();
         self.checkpoint_due.clear();
         for timer in self.timers.values_mut() {
-            (timer.expiry, timer.due) = (Duration::MAX, Duration::MAX);
+            *timer = Timer::idle(timer.lease);
         }
     }
 
     /// Gives a lease its full time again, and returns that in seconds. Unlike etcd, it leaves the lease what is left of the
-    /// time that [`Self::promote`] added to all: the former leader may have promised that time.
+    /// time that [`Self::promote`] added to all: the former leader may have promised that time. The lease must not have run
+    /// out when the request `arrived`.
     ///
     /// # Errors
     /// See [`RenewError`].
-    pub fn renew(&mut self, id: LeaseId, now: Duration) -> Result<i64, RenewError> {
+    pub fn renew(&mut self, id: LeaseId, arrived: Duration, now: Duration) -> Result<i64, RenewError> {
         if !self.primary {
             return Err(RenewError::NotPrimary);
         }
         let timer = self.timers.get(&id).ok_or(RenewError::NotFound)?;
-        // The caller may have read its clock before another thread was told to revoke the lease.
-        if timer.expiry <= now || timer.due != timer.expiry {
+        // It may have been handed out for revocation since the request arrived.
+        if timer.expiry <= arrived || timer.due != timer.expiry {
             return Err(RenewError::Expired);
         }
-        if timer.lease.remaining_ttl_seconds > 0 {
+        if timer.is_checkpointing || timer.lease.remaining_ttl_seconds > 0 {
             return Err(RenewError::Checkpointed);
         }
         let ttl_seconds = timer.lease.ttl_seconds;
@@ -173,7 +189,7 @@ impl LeaseClock {
         expired
     }
 
-    /// Up to `limit` remaining times to be written down. They count as written from now on, so that no renewal overtakes them.
+    /// Up to `limit` remaining times to be written down. No renewal overtakes them from now on.
     pub fn due_checkpoints(&mut self, now: Duration, limit: usize) -> Vec<LeaseCheckpoint> {
         let mut checkpoints = Vec::new();
         while checkpoints.len() < limit
@@ -185,7 +201,7 @@ impl LeaseClock {
             let remaining = timer.expiry.saturating_sub(now);
             let remaining_ttl = seconds(remaining + Duration::from_nanos(999_999_999));
             if !remaining.is_zero() && remaining_ttl < timer.lease.ttl_seconds {
-                timer.lease.remaining_ttl_seconds = remaining_ttl;
+                timer.is_checkpointing = true;
                 checkpoints.push(LeaseCheckpoint { id: id.0, remaining_ttl });
             }
         }
@@ -231,9 +247,12 @@ impl LeaseClock {
     }
 
     fn schedule_checkpoint(&mut self, id: LeaseId, now: Duration) {
-        let Some(timer) = self.timers.get(&id) else { return };
+        let Some(timer) = self.timers.get_mut(&id) else { return };
         let long = remaining_ttl(timer.lease) > CHECKPOINT_INTERVAL.as_secs();
         if self.primary && self.checkpoints == LeaseCheckpointing::On && long {
+            if let Some(before) = timer.checkpoint_due.replace(now + CHECKPOINT_INTERVAL) {
+                self.checkpoint_due.remove(&(before, id));
+            }
             self.checkpoint_due.insert((now + CHECKPOINT_INTERVAL, id));
         }
     }
@@ -299,11 +318,11 @@ mod tests {
     fn nothing_expires_on_a_member_that_does_not_lead() {
         let mut clock = LeaseClock::new(vec![lease(1, 5)], LeaseCheckpointing::Off);
         assert_eq!(clock.expired(at(1_000_000), 10), []);
-        assert_eq!(clock.renew(LeaseId(1), at(0)), Err(RenewError::NotPrimary));
+        assert_eq!(clock.renew(LeaseId(1), at(0), at(0)), Err(RenewError::NotPrimary));
         assert_eq!(clock.remaining(LeaseId(1), at(0)), None);
         clock.promote(at(100), at(2));
         assert_eq!(clock.remaining(LeaseId(1), at(100)), Some(at(7)), "the election timeout is on top");
-        assert_eq!(clock.renew(LeaseId(1), at(101)), Ok(5));
+        assert_eq!(clock.renew(LeaseId(1), at(101), at(101)), Ok(5));
         assert_eq!(clock.expired(at(106), 10), []);
         assert_eq!(clock.expired(at(107), 10), [LeaseId(1)]);
         clock.demote();
@@ -313,14 +332,14 @@ mod tests {
     #[test]
     fn a_renewed_lease_lives_on_and_an_expired_one_is_not_renewed() {
         let mut clock = primary(vec![lease(1, 5), lease(2, 9)], LeaseCheckpointing::Off);
-        assert_eq!(clock.renew(LeaseId(1), at(4)), Ok(5));
+        assert_eq!(clock.renew(LeaseId(1), at(4), at(4)), Ok(5));
         assert_eq!(clock.by_expiry(), [LeaseId(1), LeaseId(2)]);
-        assert_eq!(clock.renew(LeaseId(1), at(5)), Ok(5));
+        assert_eq!(clock.renew(LeaseId(1), at(5), at(5)), Ok(5));
         assert_eq!(clock.by_expiry(), [LeaseId(2), LeaseId(1)]);
         assert_eq!(clock.next_due(), Some(at(9)));
         assert_eq!(clock.expired(at(9), 10), [LeaseId(2)]);
-        assert_eq!(clock.renew(LeaseId(2), at(9)), Err(RenewError::Expired));
-        assert_eq!(clock.renew(LeaseId(3), at(9)), Err(RenewError::NotFound));
+        assert_eq!(clock.renew(LeaseId(2), at(9), at(9)), Err(RenewError::Expired));
+        assert_eq!(clock.renew(LeaseId(3), at(9), at(9)), Err(RenewError::NotFound));
     }
 
     #[test]
@@ -328,7 +347,11 @@ mod tests {
         let mut clock = primary(vec![lease(1, 5), lease(2, 5), lease(3, 5)], LeaseCheckpointing::Off);
         assert_eq!(clock.expired(at(5), 2), [LeaseId(1), LeaseId(2)]);
         assert_eq!(clock.expired(at(5), 2), [LeaseId(3)]);
-        assert_eq!(clock.renew(LeaseId(3), at(4)), Err(RenewError::Expired), "a caller that was held up");
+        assert_eq!(
+            clock.renew(LeaseId(3), at(4), at(5)),
+            Err(RenewError::Expired),
+            "a caller that was held up"
+        );
         assert_eq!(clock.expired(at(7), 10), []);
         clock.observe(&[LeaseChange::Revoked(LeaseId(1))], at(7));
         assert_eq!(clock.expired(at(8), 10), [LeaseId(2), LeaseId(3)]);
@@ -339,25 +362,39 @@ mod tests {
         let mut clock = primary(vec![lease(1, 1000), lease(2, 300)], LeaseCheckpointing::On);
         assert_eq!(clock.due_checkpoints(at(299), 10), []);
         assert_eq!(clock.due_checkpoints(at(300), 10), [LeaseCheckpoint { id: 1, remaining_ttl: 700 }]);
-        assert_eq!(clock.renew(LeaseId(1), at(300)), Err(RenewError::Checkpointed), "it is on its way");
+        assert_eq!(
+            clock.renew(LeaseId(1), at(300), at(300)),
+            Err(RenewError::Checkpointed),
+            "it is on its way"
+        );
+        let mut again = clock.clone();
+        again.promote(at(400), at(0));
+        assert_eq!(again.remaining(LeaseId(1), at(400)), Some(at(1000)), "it never arrived");
         let left = Lease { remaining_ttl_seconds: 700, ..lease(1, 1000) };
         clock.observe(&[LeaseChange::Checkpointed(left)], at(300));
         let mut next = LeaseClock::new(vec![left], LeaseCheckpointing::Off);
         next.promote(at(0), at(0));
         assert_eq!(next.remaining(LeaseId(1), at(0)), Some(at(700)));
         // Until the others know better, it is not renewed.
-        assert_eq!(next.renew(LeaseId(1), at(1)), Err(RenewError::Checkpointed));
+        assert_eq!(next.renew(LeaseId(1), at(1), at(1)), Err(RenewError::Checkpointed));
         assert_eq!(next.remaining(LeaseId(1), at(1)), Some(at(699)));
         next.observe(&[LeaseChange::Checkpointed(lease(1, 1000))], at(1));
-        assert_eq!(next.renew(LeaseId(1), at(1)), Ok(1000));
+        assert_eq!(next.renew(LeaseId(1), at(1), at(1)), Ok(1000));
         assert_eq!(next.remaining(LeaseId(1), at(1)), Some(at(1000)));
+    }
+
+    #[test]
+    fn a_renewal_puts_the_next_checkpoint_off() {
+        let mut clock = primary(vec![lease(1, 1000)], LeaseCheckpointing::On);
+        assert_eq!(clock.renew(LeaseId(1), at(200), at(200)), Ok(1000));
+        assert_eq!(clock.next_due(), Some(at(500)));
     }
 
     #[test]
     fn a_renewal_takes_back_the_time_by_which_a_lease_was_spread() {
         let mut clock = primary((1..=3000).map(|id| lease(id, 10)).collect(), LeaseCheckpointing::Off);
         assert!(clock.remaining(LeaseId(3000), at(0)) > Some(at(12)));
-        assert_eq!(clock.renew(LeaseId(3000), at(0)), Ok(10));
+        assert_eq!(clock.renew(LeaseId(3000), at(0), at(0)), Ok(10));
         assert_eq!(clock.remaining(LeaseId(3000), at(0)), Some(at(10)));
     }
 
