@@ -12,8 +12,12 @@ use crate::{
     world::{Newcomer, Phase, World},
 };
 
-/// Goes on for ever.
+/// Goes on for ever, if the cluster has an administrator.
 pub async fn run(world: Rc<World>) {
+    // A member that stays alone takes other ways than one with company.
+    if world.members.borrow().by_machine.len() == 1 && world.chance(400) {
+        return;
+    }
     // One change may follow closely on another.
     let patience = if world.chance(300) { SECOND / 2 } else { 3 * SECOND };
     loop {

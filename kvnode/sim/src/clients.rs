@@ -74,6 +74,9 @@ pub async fn run(world: Rc<World>) {
             Some(Ok(Err(violation))) => world.judge(Err(violation)),
             Some(Err(error)) => {
                 world.judge(wish.judge_refusal(&error));
+                if matches!(error, MemberError::Apply(_) | MemberError::TooManyRequests) {
+                    wish.values().for_each(|value| world.oracle.borrow_mut().history.refused(value));
+                }
                 world.stats.borrow_mut().unknown += 1;
             }
             None => world.stats.borrow_mut().unknown += 1,
@@ -207,6 +210,13 @@ impl Wish {
             }
             _ => Vec::new(),
         }
+    }
+
+    fn values(&self) -> impl Iterator<Item = Bytes> {
+        self.operations.iter().filter_map(|operation| match operation {
+            Request::RequestPut(put) => Some(put.value.clone()),
+            _ => None,
+        })
     }
 
     fn command(&self) -> Command {

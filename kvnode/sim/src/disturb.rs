@@ -44,8 +44,11 @@ pub(crate) fn disturb(sim: &mut Sim) -> Judgement {
         }
         4..=6 => {
             let after = world.below(20);
-            let at_sync = world.chance(500);
-            let plan = if at_sync { CrashPlan::AtSync(after / 3) } else { CrashPlan::AtChange(after) };
+            let plan = match world.below(10) {
+                0 => CrashPlan::FailedSync(after / 3),
+                1..=5 => CrashPlan::AtSync(after / 3),
+                _ => CrashPlan::AtChange(after),
+            };
             sim.machines[&machine].disk.arm(plan);
         }
         7..=8 => _ = cut_off(sim, machine),
@@ -84,11 +87,15 @@ fn hang(sim: &mut Sim, machine: u64, lasts: u64) {
     }
 }
 
-/// Now and then holds the applier of a member up within its next `effects`. Random faults seldom meet the right moment.
+/// Now and then holds the applier of a member up, at once or within its next `effects`. Random faults seldom meet the right moment.
 pub(crate) fn ambush(world: &World, home: &mut Machine, effects: u64) {
     if world.phase.get() == Phase::Storm && world.chance(world.ambush_permille) {
         let lasts = SECOND + world.below(7 * SECOND);
-        home.stalls.set(Trap { part: PartName::Apply, after: world.below(effects), lasts });
+        if world.chance(200) {
+            home.stalls.stop(PartName::Apply, world.clock.micros() + lasts);
+        } else {
+            home.stalls.set(Trap { part: PartName::Apply, after: world.below(effects), lasts });
+        }
     }
 }
 

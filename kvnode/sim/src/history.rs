@@ -107,6 +107,8 @@ pub struct History {
     changes: BTreeMap<i64, Vec<Change>>,
     /// Every client writes a value once.
     values: BTreeSet<Bytes>,
+    /// Values of writes that were refused.
+    refused: Vec<Bytes>,
     done: Vec<Done>,
     watched: Vec<Watched>,
 }
@@ -142,6 +144,11 @@ impl History {
         self.done.push(done);
     }
 
+    /// A client was told that the write of this value did not happen.
+    pub fn refused(&mut self, value: Bytes) {
+        self.refused.push(value);
+    }
+
     /// A watcher was sent all of this.
     pub fn watched(&mut self, watched: Watched) {
         self.watched.push(watched);
@@ -166,6 +173,9 @@ impl History {
     pub fn judge(&self) -> Judgement {
         if let Some(missing) = (2..=self.newest()).find(|revision| !self.changes.contains_key(revision)) {
             return Err(Violation(format!("no member told of revision {missing}")));
+        }
+        if let Some(value) = self.refused.iter().find(|value| self.values.contains(*value)) {
+            return Err(Violation(format!("a write was refused and happened all the same: {value:?}")));
         }
         self.judge_order()?;
         let keys = self.by_key();

@@ -30,20 +30,25 @@ pub async fn once(world: Rc<World>) {
 }
 
 async fn take_lease(user: &mut User) {
-    if user.world.phase.get() == Phase::Storm
+    let mut revoked = None;
+    while user.world.phase.get() == Phase::Storm
         && !user.world.is_new()
-        && let Some((lease, key)) = grant(user).await
+        && let Some((lease, key)) = grant(user, revoked).await
+        && hold(user, lease, &key).await
+        // That judge knows a lease by the name of its key.
+        && !user.world.is_for_etcd()
     {
-        hold(user, lease, &key).await;
+        revoked = Some(lease);
     }
 }
 
-/// A new lease, and the key on it.
-async fn grant(user: &mut User) -> Option<(LeaseId, Bytes)> {
+/// A new lease, and the key on it. It gets the ID of the one that was `revoked`, if there is one.
+async fn grant(user: &mut User, revoked: Option<LeaseId>) -> Option<(LeaseId, Bytes)> {
     // Only a long lease outlasts an election and the pause of a leader.
     let ttl = if user.world.chance(300) { 10 } else { 2 + user.world.below(4) };
     let number = user.world.number();
-    let (id, began) = (i64::try_from(number).ok()?, user.world.clock.micros());
+    let (id, began) =
+        (revoked.map_or(i64::try_from(number).ok()?, |lease| lease.0), user.world.clock.micros());
     let request = LeaseGrantRequest { id, ttl: i64::try_from(ttl).ok()? };
     let Ok(Applied { response: Response::LeaseGrant(granted), .. }) =
         user.propose(Command::LeaseGrant(request)).await?
@@ -65,8 +70,8 @@ pub fn lease_of(key: &[u8]) -> Option<i64> {
     std::str::from_utf8(key).ok()?.strip_prefix("lease")?.parse().ok()
 }
 
-/// Renews it for a while.
-async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) {
+/// Renews it for a while. Returns whether it was revoked in its time, so that no leader is about to revoke its ID.
+async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) -> bool {
     let world = Rc::clone(&user.world);
     // Some holders keep their connection to the member that leads now, whatever becomes of it.
     let kept = world.leader().filter(|_| world.chance(500));
@@ -84,7 +89,8 @@ async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) {
         };
         match answer {
             Some(Ok(0)) => {
-                return world.judge(world.oracle.borrow().lease_refused(key, world.clock.micros()));
+                world.judge(world.oracle.borrow().lease_refused(key, world.clock.micros()));
+                return false;
             }
             Some(Ok(seconds)) => {
                 let lives = u64::try_from(seconds).unwrap_or(0) * SECOND;
@@ -95,11 +101,13 @@ async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) {
             Some(Err(_)) | None => {}
         }
     }
-    if world.chance(300) {
-        world.oracle.borrow_mut().lease_ends(key);
-        // The answer may be lost; then it ends by itself.
-        user.propose(Command::LeaseRevoke(LeaseRevokeRequest { id: lease.0 })).await;
+    if !world.chance(300) {
+        return false;
     }
+    let until = world.oracle.borrow_mut().lease_ends(key);
+    // The answer may be lost; then it ends by itself.
+    let answer = user.propose(Command::LeaseRevoke(LeaseRevokeRequest { id: lease.0 })).await;
+    matches!(answer, Some(Ok(_))) && world.clock.micros() < until
 }
 
 /// Whichever member renewed the lease, the leader has to know of that much time.

@@ -4,7 +4,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kvnode_member::{
-    Disk, Identity, PartName, Parts, PeerApi, Prepared, Recovered, RecoveryError, Runtime as _, Settings,
+    Disk, Found, Identity, PartName, Parts, PeerApi, Prepared, Recovered, RecoveryError, Runtime as _,
+    Settings,
 };
 use kvnode_metrics::Metrics;
 use kvnode_mvcc::{Config, MemberId, membership::Member};
@@ -129,6 +130,8 @@ pub struct Process {
     pub judged: u64,
     /// The index at which it last applied a change of the members, until a drill has looked for it; else 0.
     pub members_changed: u64,
+    /// The members that its transport was told of last.
+    pub peers: Vec<Member>,
     /// Whether the log was caught at work by a disk that hangs.
     pub log_hangs: bool,
     /// Its tenure, if it led at its last step.
@@ -198,7 +201,7 @@ impl Machine {
             Questions { from: self.number, clock: world.clock.clone(), wires: world.wires.clone() };
         let member = prepared.connect(outbox.clone(), Arc::new(questions));
         // What it knew when its checkpoint was written is no news.
-        outbox.take();
+        let (_, peers) = outbox.take();
         let api = Arc::clone(prepared.api());
         let parts = prepared.parts(&member);
         self.process = Some(Process {
@@ -212,6 +215,7 @@ impl Machine {
             steps: (0, 0),
             judged: 0,
             members_changed: 0,
+            peers: peers.unwrap_or_default(),
             log_hangs: false,
             tenure: None,
         });
@@ -274,18 +278,22 @@ impl Machine {
     }
 }
 
-/// What a member would begin with on a copy of its disk. `None` if there is no log, or none that another member ever heard of.
+/// What a member would find on a copy of its disk. `None` if there is no log, or none that another member ever heard of.
+pub fn read_copy(disk: &SimDisk, segment_bytes: u64) -> Result<Option<Found>, RecoveryError> {
+    let disk = disk_of_member(disk, segment_bytes);
+    if !Wal::exists(&*disk.vfs, &disk.wal_dir)? {
+        return Ok(None);
+    }
+    Ok(Some(disk.read()?).filter(|found| !found.is_unborn()))
+}
+
+/// What it would begin with.
 pub fn recover_copy(
     disk: &SimDisk,
     segment_bytes: u64,
     config: Config,
 ) -> Result<Option<Recovered>, RecoveryError> {
-    let disk = disk_of_member(disk, segment_bytes);
-    if !Wal::exists(&*disk.vfs, &disk.wal_dir)? {
-        return Ok(None);
-    }
-    let found = disk.read()?;
-    if found.is_unborn() { Ok(None) } else { found.recover(String::new(), config).map(Some) }
+    read_copy(disk, segment_bytes)?.map(|found| found.recover(String::new(), config)).transpose()
 }
 
 /// What is on a machine's disk, as a member sees it.

@@ -208,9 +208,9 @@ impl Oracle {
         lease_of(living.max_by_key(|(_, lease)| lease.until)?.0)
     }
 
-    /// Its holder ended the lease, so its key may go at any time.
-    pub fn lease_ends(&mut self, key: &Bytes) {
-        self.leases.remove(key);
+    /// Its holder ended the lease, so its key may go at any time. Returns until when it would have lived at least.
+    pub fn lease_ends(&mut self, key: &Bytes) -> u64 {
+        self.leases.remove(key).map_or(0, |lease| lease.until)
     }
 
     /// The holder of a lease is told at `now` that there is none.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use futures::FutureExt as _;
+use kvnode_member::Credentials;
 use kvnode_mvcc::{MemberId, View, membership::Member};
 use kvnode_proto::raftpb::ConfState;
 use kvnode_raft::Role;
@@ -65,6 +67,11 @@ impl Sim {
         let leads = raft.role().0 == Role::Leader;
         let members = self.world.members.borrow();
         let is_known = |id: &MemberId| view.member(*id).is_some() || view.is_removed(*id);
+        let is_taken = |shown: &Credentials| {
+            shown.token.is_some() && matches!(member.identify(shown).now_or_never(), Some(Ok(_)))
+        };
+        let ids = |members: &[Member]| members.iter().map(|member| member.id).collect::<BTreeSet<_>>();
+        let is_learner = view.member(member.member_id()).is_some_and(|own| own.is_learner);
         let facts = [
             (view.applied().0.0 == raft.term_and_commit().1, "has not applied everything"),
             (view.revision().0 == newest, "lacks changes"),
@@ -75,8 +82,15 @@ impl Sim {
                 member.decides_about_leases() == leads,
                 "decides about leases and does not lead, or the other way round",
             ),
+            (
+                member.auth_enabled() == view.authorizer().is_enabled(),
+                "is wrong about whether it asks for tokens",
+            ),
+            (!self.world.outdated.borrow().iter().any(is_taken), "takes a token of a former password"),
             (view.alarms(0).is_empty(), "has an alarm although nothing is wrong"),
             (conf_state(&view) == raft.conf_state(), "counts members that raft does not, or others"),
+            (ids(&process.peers) == ids(&view.members()), "keeps connections to other members than it has"),
+            (member.is_learner() == is_learner, "is wrong about whether it is a learner"),
             (members.ever.iter().all(is_known), "forgot that there was a member"),
         ];
         facts.into_iter().find(|(is_so, _)| !is_so).map(|(_, what)| what)

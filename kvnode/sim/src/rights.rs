@@ -11,9 +11,10 @@ use kvnode_mvcc::{
 use kvnode_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
-        AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest,
-        AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, Compare,
-        DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request,
+        AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest,
+        AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserChangePasswordRequest,
+        AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, Compare, DeleteRangeRequest, PutRequest,
+        RangeRequest, RequestOp, TxnRequest, request_op::Request,
     },
 };
 
@@ -25,6 +26,9 @@ use crate::{
 };
 
 const GUEST: &str = "guest";
+
+/// Any will do, in base64: passwords are compared elsewhere.
+const PASSWORD: &str = "eA==";
 
 /// Keys of a room.
 const KEYS: u64 = 5;
@@ -47,38 +51,78 @@ pub async fn run(world: Rc<World>) {
         let room = Room(world.number());
         let right = [Type::Read, Type::Write, Type::Readwrite][world.below(3) as usize];
         visit(&mut guest, &room, None).await;
-        let is_certain = insist(&mut root, &room.grant(right)).await;
+        let mut is_certain = true;
+        for command in [room.add_role(), room.grant(right), room.grant_role()] {
+            is_certain &= insist(&mut root, &command).await;
+        }
         for _ in 0..VISITS {
             visit(&mut guest, &room, Some(right)).await;
         }
-        insist(&mut root, &room.revoke()).await;
+        for command in room.take_away(&world, right) {
+            insist(&mut root, &command).await;
+        }
         // Else an attempt to give the right may still be on its way.
         if is_certain {
             visit(&mut guest, &room, None).await;
         }
+        if world.chance(300) {
+            change_password(&mut root, &guest).await;
+        }
     }
 }
 
-/// An interval of keys that no other room has.
+/// No member may take the guest's token any more.
+async fn change_password(root: &mut User, guest: &User) {
+    let (name, hashed_password) = (GUEST.to_owned(), PASSWORD.to_owned());
+    let request = AuthUserChangePasswordRequest { name, hashed_password, ..Default::default() };
+    insist(root, &Command::AuthUserChangePassword(request)).await;
+    root.world.outdated.borrow_mut().push(guest.credentials.clone());
+}
+
+/// An interval of keys that no other room has, and a role for it.
 struct Room(u64);
 
 impl Room {
     fn key(&self, number: u64) -> Bytes {
-        format!("room{}/{number}", self.0).into()
+        format!("{}/{number}", self.role()).into()
+    }
+
+    fn role(&self) -> String {
+        format!("room{}", self.0)
+    }
+
+    fn add_role(&self) -> Command {
+        Command::AuthRoleAdd(AuthRoleAddRequest { name: self.role() })
     }
 
     fn grant(&self, right: Type) -> Command {
         let perm = Some(Permission { perm_type: right as i32, key: self.key(0), range_end: self.key(KEYS) });
-        Command::AuthRoleGrantPermission(AuthRoleGrantPermissionRequest { name: GUEST.to_owned(), perm })
+        Command::AuthRoleGrantPermission(AuthRoleGrantPermissionRequest { name: self.role(), perm })
     }
 
-    fn revoke(&self) -> Command {
-        let (key, range_end) = (self.key(0), self.key(KEYS));
-        Command::AuthRoleRevokePermission(AuthRoleRevokePermissionRequest {
-            role: GUEST.to_owned(),
-            key,
-            range_end,
-        })
+    fn grant_role(&self) -> Command {
+        Command::AuthUserGrantRole(AuthUserGrantRoleRequest { user: GUEST.to_owned(), role: self.role() })
+    }
+
+    /// One of the ways in which the guest loses its right.
+    fn take_away(&self, world: &World, right: Type) -> Vec<Command> {
+        let (role, key, range_end) = (self.role(), self.key(0), self.key(KEYS));
+        match world.below(3) {
+            0 => vec![Command::AuthRoleRevokePermission(AuthRoleRevokePermissionRequest {
+                role,
+                key,
+                range_end,
+            })],
+            1 => {
+                vec![Command::AuthUserRevokeRole(AuthUserRevokeRoleRequest { name: GUEST.to_owned(), role })]
+            }
+            // A new role of that name is another role.
+            _ => vec![
+                Command::AuthRoleDelete(AuthRoleDeleteRequest { role }),
+                self.add_role(),
+                self.grant(right),
+            ],
+        }
     }
 }
 
@@ -86,8 +130,7 @@ impl Room {
 fn house() -> Vec<Command> {
     let user = |name: &str| AuthUserAddRequest {
         name: name.to_owned(),
-        // Any will do, in base64: passwords are compared elsewhere.
-        hashed_password: "eA==".to_owned(),
+        hashed_password: PASSWORD.to_owned(),
         ..AuthUserAddRequest::default()
     };
     let names = [ROOT, GUEST];
@@ -108,7 +151,11 @@ async fn insist(root: &mut User, command: &Command) -> bool {
             Some(Ok(_)) => return is_certain,
             // An earlier attempt succeeded although its answer was lost.
             Some(Err(MemberError::Apply(ApplyError::Auth(
-                AuthError::UserAlreadyExist | AuthError::RoleAlreadyExist | AuthError::PermissionNotGranted,
+                AuthError::UserAlreadyExist
+                | AuthError::RoleAlreadyExist
+                | AuthError::PermissionNotGranted
+                | AuthError::RoleNotGranted
+                | AuthError::RoleNotFound,
             )))) => return is_certain,
             // Refused.
             Some(Err(MemberError::Apply(_) | MemberError::InvalidToken)) => {}

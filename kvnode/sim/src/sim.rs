@@ -394,10 +394,7 @@ impl Sim {
         }
         if !home.disk.powered() {
             self.world.stats.borrow_mut().cuts_in_write += 1;
-            self.world.note(|| format!("m{machine} loses power in a write"));
-            self.cut_power(machine);
-            let delay = self.world.random.borrow_mut().between(SECOND / 10, 3 * SECOND);
-            self.after(delay, Event::Restart(machine));
+            self.break_off(machine);
             return Ok(());
         }
         self.judge_part(machine, part)?;
@@ -413,6 +410,20 @@ impl Sim {
             }
         }
         Ok(())
+    }
+
+    /// A member ends in the middle of a write. Its machine loses power, or keeps in memory what was not synced.
+    fn break_off(&mut self, machine: u64) {
+        if self.world.chance(750) {
+            self.world.note(|| format!("m{machine} loses power in a write"));
+            self.cut_power(machine);
+        } else {
+            self.world.note(|| format!("m{machine} ends in a write"));
+            self.stop(machine);
+            self.machines[&machine].disk.resume();
+        }
+        let delay = self.world.random.borrow_mut().between(SECOND / 10, 3 * SECOND);
+        self.after(delay, Event::Restart(machine));
     }
 
     fn judge_part(&mut self, machine: u64, part: PartName) -> Judgement {
@@ -448,6 +459,11 @@ impl Sim {
                 world.note(|| format!("m{machine} ends: it was removed"));
                 world.lost.borrow_mut().insert(machine);
                 self.stop(machine);
+                Ok(())
+            }
+            Some(StopReason::Fatal(_)) if home.disk.take_failure() => {
+                world.stats.borrow_mut().failed_syncs += 1;
+                self.break_off(machine);
                 Ok(())
             }
             Some(reason) => Err(Violation(format!("m{machine} ends by itself: {reason}"))),
@@ -505,7 +521,7 @@ impl Sim {
         let again = home.life > 0;
         let start = match home.start(&world, &self.member_settings, &self.metrics) {
             Ok(start) => start,
-            Err(error) if home.disk.powered() => {
+            Err(error) if home.disk.powered() && !home.disk.take_failure() => {
                 return Err(Violation(format!("m{machine} does not start: {error}")));
             }
             Err(_) => {
@@ -536,7 +552,7 @@ impl Sim {
             self.tasks.spawn(Some(machine), listener.boxed_local());
         }
         self.plan(machine);
-        Ok(())
+        self.drill_start(machine, start.last)
     }
 
     /// Puts what a member sent on the network.
@@ -548,6 +564,7 @@ impl Sim {
         if let Some(members) = members {
             let index = process.member.reader().view().applied().0.0;
             process.members_changed = index;
+            process.peers.clone_from(&members);
             self.world.members.borrow_mut().note(index, members);
         }
         for message in messages {
@@ -628,8 +645,12 @@ impl Sim {
                         self.world.stats.borrow_mut().snapshots += 1;
                         process.api.receive_snapshot(message)
                     }
-                    // Without power it will find out by itself.
-                    Err(_) if !self.machines[&to].disk.powered() => Ok(()),
+                    // Without power it will find out by itself. After a failed sync the leader sends the snapshot again.
+                    Err(_)
+                        if !self.machines[&to].disk.powered() || self.machines[&to].disk.take_failure() =>
+                    {
+                        Ok(())
+                    }
                     Err(error) => return Err(Violation(format!("m{to} stores a snapshot: {error}"))),
                 }
             }

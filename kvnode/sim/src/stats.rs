@@ -45,8 +45,10 @@ stats! {
     ended,
     /// Machines that lost power between two events.
     power_cuts,
-    /// Machines that lost power in the middle of a write or sync.
+    /// Members that lost power, or were killed, in the middle of a write or sync.
     cuts_in_write,
+    /// Members that ended since a sync failed.
+    failed_syncs,
     /// Members that stopped for good with their disk.
     lost_members,
     /// Starts after any of these.

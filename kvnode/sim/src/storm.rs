@@ -76,6 +76,7 @@ pub fn coverage(total: &Stats) -> Result<(), Violation> {
         ("orderly ends", total.ended, 500),
         ("power cuts between steps", total.power_cuts, 1000),
         ("power cuts within writes", total.cuts_in_write, 1000),
+        ("failed syncs", total.failed_syncs, 50),
         ("members lost with their disk", total.lost_members, 150),
         ("torn tails", total.torn_tails, 20),
         ("parts that stood still", total.trapped, 500),

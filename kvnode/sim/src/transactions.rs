@@ -137,15 +137,11 @@ fn reads(world: &World) -> Vec<Request> {
     })]
 }
 
-/// A transaction may write each key once.
+/// A transaction may put each key once. Its deletions may overlap.
 fn writes(world: &World) -> Vec<Request> {
     if world.chance(200) {
-        let (key, range_end) = subject(world);
-        return vec![Request::RequestDeleteRange(DeleteRangeRequest {
-            key,
-            range_end,
-            prev_kv: world.chance(500),
-        })];
+        let delete = |(key, range_end)| DeleteRangeRequest { key, range_end, prev_kv: world.chance(500) };
+        return [subject(world), subject(world)].map(delete).map(Request::RequestDeleteRange).into();
     }
     let put = |number| {
         let (ignore_value, ignore_lease) = (world.chance(50), world.chance(50));

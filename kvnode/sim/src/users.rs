@@ -15,7 +15,7 @@ use crate::{network::Reached, oracle::Violation, world::World};
 pub struct User {
     pub world: Rc<World>,
     name: &'static str,
-    credentials: Credentials,
+    pub credentials: Credentials,
     /// Its number for etcd's judge.
     client: u64,
 }

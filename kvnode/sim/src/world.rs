@@ -6,7 +6,7 @@ use std::{
 };
 
 use futures::future::{Either, select};
-use kvnode_member::Identity;
+use kvnode_member::{Credentials, Identity};
 use kvnode_mvcc::{MemberId, membership::Member};
 
 use crate::{
@@ -99,6 +99,8 @@ pub struct World {
     pub newcomers: RefCell<Vec<Newcomer>>,
     /// Up to which revision a listener heard everything, by machine.
     pub heard: RefCell<BTreeMap<u64, i64>>,
+    /// What users showed before their passwords changed.
+    pub outdated: RefCell<Vec<Credentials>>,
     /// When the newest write was begun that succeeded.
     pub newest_write: Cell<u64>,
     last_number: Cell<u64>,
@@ -123,6 +125,7 @@ impl World {
             lost: RefCell::default(),
             newcomers: RefCell::default(),
             heard: RefCell::default(),
+            outdated: RefCell::default(),
             newest_write: Cell::new(0),
             last_number: Cell::new(0),
             last_machine: Cell::new(0),

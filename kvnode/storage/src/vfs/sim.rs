@@ -24,6 +24,8 @@ pub enum CrashPlan {
     AtSync(u64),
     /// Instead of the n-th change (write, length, name, sync) from now, counted from 0.
     AtChange(u64),
+    /// Never, but the first sync of data from the n-th sync on fails. As Linux does, the disk then shows the data and never stores it.
+    FailedSync(u64),
 }
 
 /// The disk. Clones share it.
@@ -41,6 +43,8 @@ struct State {
     powered: bool,
     /// No file can be given more space.
     full: bool,
+    /// A sync has failed.
+    failed: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -101,7 +105,15 @@ impl SimDisk {
     }
 
     fn with_nodes(nodes: Vec<Node>) -> Self {
-        let state = State { nodes, plan: CrashPlan::Never, syncs: 0, changes: 0, powered: true, full: false };
+        let state = State {
+            nodes,
+            plan: CrashPlan::Never,
+            syncs: 0,
+            changes: 0,
+            powered: true,
+            full: false,
+            failed: false,
+        };
         Self { state: Arc::new(Mutex::new(state)) }
     }
 
@@ -136,6 +148,17 @@ impl SimDisk {
     /// Whether the power is still on.
     pub fn powered(&self) -> bool {
         lock(&self.state).powered
+    }
+
+    /// Takes a planned cut back, as if only the process had been killed at that point: what was not synced is still in memory.
+    pub fn resume(&self) {
+        let mut state = lock(&self.state);
+        (state.powered, state.plan) = (true, CrashPlan::Never);
+    }
+
+    /// Whether a sync has failed since the last call.
+    pub fn take_failure(&self) -> bool {
+        std::mem::take(&mut lock(&self.state).failed)
     }
 
     /// Cuts the power of this disk for good and returns what a machine would find on it afterwards.
@@ -515,6 +538,11 @@ impl File for SimFile {
     fn sync_data(&self) -> io::Result<()> {
         let mut state = lock(&self.state);
         state.sync()?;
+        if matches!(state.plan, CrashPlan::FailedSync(n) if n < state.syncs) {
+            (state.plan, state.failed) = (CrashPlan::Never, true);
+            state.file(self.node)?.pending.retain(|change| matches!(change, DataChange::Length(_)));
+            return Err(io::Error::other("the simulated disk could not store the data"));
+        }
         let file = state.file(self.node)?;
         for change in std::mem::take(&mut file.pending) {
             apply_data(&mut file.durable, &change);
