@@ -8,7 +8,7 @@ use std::{
 use futures::{FutureExt as _, future::BoxFuture};
 use kvnode_contract::Promise;
 use kvnode_metrics::Metrics;
-use kvnode_mvcc::{MemberId, RaftIndex, Store, membership::Member, watch::WatchLimits};
+use kvnode_mvcc::{MemberId, RaftIndex, Store, membership::Member};
 use kvnode_raft::{LogLevel, RaftMember, StartError};
 use kvnode_storage::wal::Wal;
 use tokio::sync::watch;
@@ -132,7 +132,7 @@ pub(crate) fn share(
     runtime: &impl Runtime,
 ) -> SharedRef {
     let view = store.view();
-    let limits = WatchLimits { fragment_bytes: settings.watch_fragment_bytes, ..WatchLimits::default() };
+    let limits = settings.watch;
     let shared = Arc::new(Shared {
         ids: IdGenerator::new(identity.member.0, started(runtime)),
         inbox: Default::default(),

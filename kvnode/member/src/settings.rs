@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kvnode_mvcc::{Config as StoreConfig, lease::clock::LeaseCheckpointing};
+use kvnode_mvcc::{Config as StoreConfig, lease::clock::LeaseCheckpointing, watch::WatchLimits};
 use kvnode_raft::PreVote;
 
 use super::{SyncMode, limits::Batches};
@@ -22,8 +22,8 @@ pub struct Settings {
     pub request_timeout: Duration,
     /// Largest proposal in bytes.
     pub max_request_bytes: usize,
-    /// Size in bytes above which a watch's answer is sent in fragments to clients that asked for it.
-    pub watch_fragment_bytes: usize,
+    /// How much is done for a watch stream at a time.
+    pub watch: WatchLimits,
     /// How large the pieces are in which raft does its work.
     pub batches: Batches,
     /// Refuse membership changes that would lose quorum.

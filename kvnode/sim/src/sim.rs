@@ -19,7 +19,9 @@ use kvnode_member::{
     limits::Batches,
 };
 use kvnode_metrics::{Metrics, MetricsLevel};
-use kvnode_mvcc::{Config, MemberId, lease::clock::LeaseCheckpointing, membership::Member};
+use kvnode_mvcc::{
+    Config, MemberId, lease::clock::LeaseCheckpointing, membership::Member, watch::WatchLimits,
+};
 use kvnode_proto::raftpb::{EntryType, Message, MessageType};
 use kvnode_raft::{PreVote, SnapshotOutcome};
 
@@ -678,7 +680,16 @@ fn member_settings(random: &mut Random, judge: Judge) -> MemberSettings {
         pre_vote,
         request_timeout: Duration::from_secs(3),
         max_request_bytes: 1 << 20,
-        watch_fragment_bytes: 1 << 20,
+        // Inboxes overflow, and catching up takes several steps.
+        watch: WatchLimits {
+            inbox_changes: one_of([2, 8, 4096]) as usize,
+            inbox_batch_changes: 16,
+            batch_watchers: one_of([1, 2, 2]) as usize,
+            batch_revisions: 3,
+            batch_bytes: 4096,
+            scan_entries: 16,
+            ..WatchLimits::default()
+        },
         // Messages carry parts of the log, and windows fill.
         batches: Batches {
             append_bytes: 512,

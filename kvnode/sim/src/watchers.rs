@@ -247,9 +247,11 @@ async fn serve(
     answers: mpsc::Sender<WatchAnswer>,
 ) {
     let mut watching = member.watches().open();
-    for request in &requests {
-        watching.with(|stream, hub| stream.create(hub, request, Ok(())));
-    }
+    watching.with(|stream, hub| {
+        requests.iter().for_each(|request| stream.create(hub, request, Ok(())));
+        // A watcher that begins in the past has not caught up yet.
+        stream.request_progress(hub);
+    });
     loop {
         let answer = match select(Box::pin(watching.answer()), clock.pass(SECOND)).await {
             Either::Left((answer, _)) => Some(answer),

@@ -2,7 +2,7 @@
 
 use kvnode_api::{Http2, HttpRules, limits::GRPC_OVERHEAD_BYTES};
 use kvnode_member::{Settings, SyncMode, limits::Batches};
-use kvnode_mvcc::{Config as StoreConfig, lease::clock::LeaseCheckpointing};
+use kvnode_mvcc::{Config as StoreConfig, lease::clock::LeaseCheckpointing, watch::WatchLimits};
 use kvnode_net::tls::{Policy, SelfSigned};
 use kvnode_raft::PreVote;
 use kvnode_storage::layout::DataDir;
@@ -19,7 +19,10 @@ impl Config {
             pre_vote: if self.pre_vote { PreVote::On } else { PreVote::Off },
             request_timeout: self.request_timeout(),
             max_request_bytes: self.max_request_bytes,
-            watch_fragment_bytes: self.max_request_bytes + GRPC_OVERHEAD_BYTES,
+            watch: WatchLimits {
+                fragment_bytes: self.max_request_bytes + GRPC_OVERHEAD_BYTES,
+                ..WatchLimits::default()
+            },
             batches: Batches::default(),
             strict_reconfig_check: self.strict_reconfig_check,
             snapshot_count: self.snapshot_count,

@@ -9,6 +9,7 @@ use futures::{
 use kvnode_metrics::MetricsLevel;
 use kvnode_mvcc::{
     Config, LeaseId, Revision, Store, auth::AuthChange, lease::clock::LeaseCheckpointing, membership::Member,
+    watch::WatchLimits,
 };
 use kvnode_proto::raftpb;
 use kvnode_raft::PreVote;
@@ -31,7 +32,7 @@ fn settings() -> Settings {
         pre_vote: PreVote::On,
         request_timeout: Duration::from_secs(5),
         max_request_bytes: 1 << 20,
-        watch_fragment_bytes: 1 << 20,
+        watch: WatchLimits::default(),
         batches: Batches::default(),
         strict_reconfig_check: true,
         snapshot_count: 10_000,
