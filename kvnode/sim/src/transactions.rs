@@ -37,12 +37,12 @@ pub async fn run(world: Rc<World>) {
         // It is refused if a lease has ended, or if a key is missing whose value or lease is to stay.
         if let Some(Ok(applied)) = user.propose(Command::Txn(txn.clone())).await {
             world.stats.borrow_mut().transactions += 1;
-            world.judge(judge(&txn, applied));
+            world.judge(judge(&txn, &applied));
         }
     }
 }
 
-fn judge(txn: &TxnRequest, applied: Applied) -> Judgement {
+fn judge(txn: &TxnRequest, applied: &Applied) -> Judgement {
     if let Response::Txn(result) = &applied.response
         && let Some(OpResult::Range(before)) = result.responses.first()
     {
