@@ -63,7 +63,7 @@ pub const CELLS: &[Cell] = &[
         .beside(Cycle(&[ListStream]), 1),
     cell("put during snapshots", Cycle(&[Put]), 100).keys(100_000).beside(Cycle(&[Snapshot]), 1),
     cell("put with a compaction a second", Cycle(&[Put]), 100).keys(100_000).beside(Cycle(&[Compact]), 1),
-    cell("put with a defragmentation (a checkpoint) a second", Cycle(&[Put]), 100)
+    cell("put with a defragmentation a second", Cycle(&[Put]), 100)
         .keys(100_000)
         .beside(Cycle(&[Defragment]), 1),
     cell("a member has missed 100 k keys", CatchUp, 0).members(3).keys(100_000),
