@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Looks for bytes that hurt a member: gives each target of kvnode/fuzz to libFuzzer for MINUTES (10). ONLY=word: the targets with
-# that word in their names. What reached new code is kept, and the next run goes on from there.
+# that word in their names. JOBS=n: targets at a time (one for each core). What reached new code is kept, and the next run goes on
+# from there.
 # Never: loses an input that made a target fail.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -29,11 +30,22 @@ fuzz() {
     die "$1 fails; the input is in $FUZZ/failed: put it into kvnode/fuzz/corpus/$1, and cargo test -p kvnode-fuzz repeats it"
 }
 
+# side_by_side FOLDER...: fuzzes the targets of these corpora at the same time. A failure does not end the others.
+side_by_side() {
+  local folder pid rc=0
+  local -a pids=()
+  for folder in "$@"; do
+    quiet "bad bytes for $(basename "$folder")" fuzz "$(basename "$folder")" &
+    pids+=($!)
+  done
+  for pid in "${pids[@]}"; do wait "$pid" || rc=1; done
+  return "$rc"
+}
+
 cd "$REPO_DIR"
 "$KIND_DIR/prepare.sh" base fuzz
 HOST=$(rustc -vV | sed -n 's/^host: //p')
 quiet "building the targets with coverage" build
-for folder in kvnode/fuzz/corpus/*"${ONLY:-}"*/; do
-  target=$(basename "$folder")
-  quiet "bad bytes for $target" fuzz "$target"
-done
+folders=(kvnode/fuzz/corpus/*"${ONLY:-}"*/)
+JOBS=${JOBS:-$(nproc)}
+for ((first = 0; first < ${#folders[@]}; first += JOBS)); do side_by_side "${folders[@]:first:JOBS}"; done

@@ -6,6 +6,7 @@
 # Every test runs in a network and process namespace of its own: the suites use fixed ports, and what a test leaves running
 # ends with it. So several run at a time; they wait more than they compute.
 # SERVER=path: another program in kvnode's place, real etcd for one. JOBS=n: tests at a time. KEEP=1: keeps all logs.
+# MINUTES=n: runs the suites again and again for that long. A robustness test picks another failure each time.
 # Never: counts a test that did not run as passed, and never compiles what an earlier run compiled.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../../kind/lib.sh
@@ -153,6 +154,14 @@ suite() {
   verdict "$1"
 }
 
+# round N SUITE: runs the suite. Its logs stay under the number of the round if it fails.
+round() {
+  local rc=0
+  suite "$2" || rc=1
+  if [ "$rc" -ne 0 ] || [ -n "${KEEP:-}" ]; then mv "$WORK/$2" "$WORK/$2.$1"; else rm -rf "${WORK:?}/$2"; fi
+  return "$rc"
+}
+
 if [ "${1:-}" = --one ]; then
   one "$2" "$3"
   exit 0
@@ -185,6 +194,9 @@ ln -s "$(realpath "$CACHE/bin/etcd-3.6")" "$WORK/bin/etcd-last-release"
 ln -s "$(realpath "$CACHE/bin/etcdctl")" "$(realpath "$CACHE/bin/etcdutl")" "$WORK/bin/"
 
 rc=0
-for name in "$@"; do suite "$name" || rc=1; done
+END=$((SECONDS + 60 * ${MINUTES:-0}))
+for ((rounds = 1; rounds == 1 || SECONDS < END; rounds++)); do
+  for name in "$@"; do round "$rounds" "$name" || rc=1; done
+done
 [ "$rc" -eq 0 ] || die "etcd's tests found something; their logs are in $WORK"
 if [ -z "${KEEP:-}" ]; then rm -rf "$WORK"; else say "logs are in $WORK"; fi
