@@ -13,17 +13,10 @@ SEEDS=${1:-10000}
 # Runs on the disk at a time.
 PART=200
 
-# build_judge INTO: builds into a neighbour and renames, as compile_go_tests does.
-build_judge() {
-  mkdir -p "$CACHE/tools"
-  in_go_module "$HERE" nice -n 10 go build -ldflags '-s -w' -o "$1.part" ./judge
-  mv -T "$1.part" "$1"
-}
-
 # part FIRST END: runs these seeds and has them judged.
 part() {
   "$TARGET_DIR/debug/examples/storm" "$1" "$2" "$WORK/runs"
-  "$JUDGE" "$WORK"/runs/*/
+  "$HERE/judge.sh" "$WORK"/runs/*/
   rm -rf "$WORK/runs"
 }
 
@@ -36,9 +29,6 @@ all_parts() {
 }
 
 "$KIND_DIR/prepare.sh" base
-have go || die "Go is not installed: the judge is built from Go modules"
-JUDGE=$CACHE/tools/judge-$(hash_of "$HERE/go.mod" "$HERE/go.sum" "$HERE/judge" "$(go env GOVERSION GOOS GOARCH)")
-[ -f "$JUDGE" ] || quiet "building etcd's judge from its Go module" build_judge "$JUDGE"
 quiet "building the simulation" \
   cargo build --locked --manifest-path "$REPO_DIR/Cargo.toml" --workspace --example storm
 WORK=$(mktemp -d "$CACHE/simulated.XXXXXX")
