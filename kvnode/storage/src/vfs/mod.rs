@@ -160,10 +160,16 @@ pub fn read_file(vfs: &dyn Vfs, path: &Path) -> io::Result<Vec<u8>> {
 /// # Errors
 /// The file is too long for this platform or became shorter meanwhile, or the disk refused.
 pub fn read_all(file: &dyn File) -> io::Result<Vec<u8>> {
+    let mut data = Vec::new();
+    read_into(file, &mut data).map(|()| data)
+}
+
+/// As [`read_all`], into a buffer that may serve for several files: memory that is new to the process costs more than reading.
+pub(crate) fn read_into(file: &dyn File, buffer: &mut Vec<u8>) -> io::Result<()> {
     let length = usize::try_from(file.length()?).map_err(|_| io::Error::from(io::ErrorKind::FileTooLarge))?;
-    let mut data = vec![0; length];
-    file.read_exact_at(&mut data, 0)?;
-    Ok(data)
+    buffer.reserve_exact(length.saturating_sub(buffer.len()));
+    buffer.resize(length, 0);
+    file.read_exact_at(buffer, 0)
 }
 
 /// Replaces the file at `path` so that after a crash either the old or the new content is there, never a mixture:

@@ -14,7 +14,7 @@ use super::{
     scan::{self, Ending, Place, Position},
     segment::SegmentName,
 };
-use crate::vfs::{Vfs, read_all, read_file};
+use crate::vfs::{OpenMode, Vfs, read_into};
 
 /// What a log holds.
 #[derive(Clone, Debug, PartialEq)]
@@ -200,6 +200,11 @@ impl Collector {
     }
 }
 
+fn read_segment(vfs: &dyn Vfs, path: &Path, data: &mut Vec<u8>) -> Result<(), WalError> {
+    let read = vfs.open(path, OpenMode::Read).and_then(|file| read_into(&*file, data));
+    read.map_err(WalError::io("read write-ahead log segment", path))
+}
+
 /// The marks of snapshots that the log says were taken, by ascending index, up to its commit index. `names` is a run of
 /// segments without gaps.
 pub fn snapshot_marks(
@@ -209,10 +214,10 @@ pub fn snapshot_marks(
 ) -> Result<Vec<walpb::Snapshot>, WalError> {
     let mut marks = Vec::new();
     let mut commit = 0;
-    let mut crc = None;
+    let (mut crc, mut data) = (None, Vec::new());
     for (position, name) in names.iter().enumerate() {
         let path = name.path_in(dir);
-        let data = read_file(vfs, &path).map_err(WalError::io("read write-ahead log segment", &path))?;
+        read_segment(vfs, &path, &mut data)?;
         let place = if position + 1 == names.len() { Place::Tail } else { Place::Inner };
         scan::scan(&path, &data, place, &mut crc, |Position { at, .. }, record| {
             match record.kind {
@@ -244,19 +249,19 @@ pub fn read_segments(
     tail: &dyn crate::vfs::File,
     collector: &mut Collector,
 ) -> Result<(Ending, u32), WalError> {
-    let mut crc = None;
+    let (mut crc, mut data) = (None, Vec::new());
     let Some((last, inner)) = names.split_last() else {
         return Err(WalError::Missing { dir: dir.to_owned() });
     };
     for name in inner {
         let path = name.path_in(dir);
-        let data = read_file(vfs, &path).map_err(WalError::io("read write-ahead log segment", &path))?;
+        read_segment(vfs, &path, &mut data)?;
         scan::scan(&path, &data, Place::Inner, &mut crc, |position, record| {
             collector.visit(&path, position, record)
         })?;
     }
     let path = last.path_in(dir);
-    let data = read_all(tail).map_err(WalError::io("read write-ahead log segment", &path))?;
+    read_into(tail, &mut data).map_err(WalError::io("read write-ahead log segment", &path))?;
     let mut ending = scan::scan(&path, &data, Place::Tail, &mut crc, |position, record| {
         collector.visit(&path, position, record)
     })?;
