@@ -272,11 +272,6 @@ impl Applier {
             self.checkpoints.begin_if_due(&self.shared, &self.store, effects);
         }
         self.shared.metrics.stages.apply.note(first..first + count as u64, || stopwatch.stage());
-        let (took, expected) = (stopwatch.took(), self.shared.settings.warn_apply);
-        if took > expected {
-            self.shared.metrics.server.slow_apply.inc();
-            warn!(took = ?took, "expected-duration" = ?expected, entries = count, "apply request took too long");
-        }
         Ok(entries.collect())
     }
 
@@ -335,8 +330,13 @@ impl Applier {
     fn count(&self, command: &Command, outcome: &Result<Response, ApplyError>, stopwatch: Stopwatch) {
         let metrics = &self.shared.metrics;
         let success = if outcome.is_ok() { "true" } else { "false" };
-        let seconds = metrics.server.apply_seconds.with_label_values(&["v3", command.into(), success]);
-        seconds.observe(stopwatch.took().as_secs_f64());
+        let (request, took, expected): (&str, _, _) =
+            (command.into(), stopwatch.took(), self.shared.settings.warn_apply);
+        metrics.server.apply_seconds.with_label_values(&["v3", request, success]).observe(took.as_secs_f64());
+        if took > expected {
+            metrics.server.slow_apply.inc();
+            warn!(took = ?took, "expected-duration" = ?expected, request, "apply request took too long");
+        }
         if let Ok(response) = outcome {
             metrics.applied(command, response);
         }
