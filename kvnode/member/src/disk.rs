@@ -157,6 +157,21 @@ impl Disk {
         Ok(Found { wal, replay, mark, checkpoint })
     }
 
+    /// Removes a log of which [`Found::is_unborn`] holds, so that the first start can be made again.
+    ///
+    /// # Errors
+    /// The disk refused.
+    pub fn discard(&self, unborn: Found) -> Result<(), WalError> {
+        debug_assert!(unborn.is_unborn(), "other members may rely on this log");
+        drop(unborn);
+        let path = self.wal_dir.clone();
+        self.vfs.remove_dir_all(&path).map_err(|source| WalError::Io {
+            action: "remove the unused",
+            path,
+            source,
+        })
+    }
+
     /// The newest checkpoint, and the newest mark in the log that it covers.
     fn open_checkpoint(&self) -> Result<(Option<Checkpoint>, walpb::Snapshot), RecoveryError> {
         let (vfs, data_dir) = (&*self.vfs, &self.data_dir);

@@ -230,13 +230,7 @@ impl Machine {
                 let was_torn = found.was_torn();
                 return Ok((found.recover(name, settings.store)?, was_torn));
             }
-            drop(found);
-            let gone = |source| kvnode_storage::wal::WalError::Io {
-                action: "remove the unused",
-                path: disk.wal_dir.clone(),
-                source,
-            };
-            disk.vfs.remove_dir_all(&disk.wal_dir).map_err(gone)?;
+            disk.discard(found)?;
         }
         let recovered = match &self.birth {
             Birth::Founder(own, members) => disk.create(members.clone(), *own, name, settings.store),

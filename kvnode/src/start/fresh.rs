@@ -9,7 +9,6 @@ use kvnode_mvcc::membership::Member;
 use kvnode_net::url::Url;
 use kvnode_storage::identity::{IDENTITY_VERSION, Identity as IdentityFile, Origin};
 use tokio::time::Instant;
-use tracing::info;
 
 use super::{StartError, discovery, join, srv, ticket, urls};
 use crate::flags::{Config, config::ClusterState};
@@ -32,22 +31,6 @@ pub(super) async fn begin(config: &Config, disk: &Disk, boot: &Boot) -> Result<R
         )),
         ClusterState::Existing => join::begin(config, disk).await,
     }
-}
-
-/// Begins again where an earlier attempt was interrupted before anything was promised.
-pub(super) async fn again(
-    config: &Config,
-    disk: &Disk,
-    boot: &Boot,
-    found: &Identity,
-) -> Result<Recovered, StartError> {
-    info!("local-member-id" = %found.member, "an earlier start was interrupted before it began; starting anew");
-    disk.vfs.remove_dir_all(&disk.wal_dir).map_err(|source| kvnode_storage::wal::WalError::Io {
-        action: "remove the unused",
-        path: disk.wal_dir.clone(),
-        source,
-    })?;
-    begin(config, disk, boot).await
 }
 
 /// Whether the members of a new cluster are to find each other.

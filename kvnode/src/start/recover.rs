@@ -12,7 +12,7 @@ use kvnode_storage::{
     identity::Identity as IdentityFile,
     vfs::{self, OpenMode},
 };
-use tracing::warn;
+use tracing::{info, warn};
 
 use super::{
     StartError, force, fresh,
@@ -78,8 +78,9 @@ pub(super) async fn recover(config: &Config, disk: &Disk, boot: &Boot) -> Result
     let found = disk.read()?;
     let own = found.identity(config.name.clone());
     if identity.is_none() && found.is_unborn() {
-        drop(found);
-        return fresh::again(config, disk, boot, &own).await;
+        info!("local-member-id" = %own.member, "an earlier start was interrupted before it began; starting anew");
+        disk.discard(found)?;
+        return fresh::begin(config, disk, boot).await;
     }
     if identity.is_none() && config.ticket_file.is_some() {
         // The log says who it is but not which object it belongs to: the ticket must agree.
