@@ -17,9 +17,19 @@ struct Ops {
 impl Metrics {
     /// Counts a command that was applied with this response.
     pub fn applied(&self, command: &Command, response: &Response) {
+        let mut ops = Ops::default();
         match response {
-            Response::Range(_) | Response::Put(_) | Response::DeleteRange(_) | Response::Txn(_) => {
-                self.mvcc.applied(command, response);
+            Response::Range(_) => ops.ranges += 1,
+            Response::DeleteRange(_) => ops.deletes += 1,
+            Response::Put(_) => {
+                if let Command::Put(put) = command {
+                    ops.put(put);
+                }
+            }
+            Response::Txn(result) => {
+                if let Command::Txn(txn) = command {
+                    ops.txn(txn, result);
+                }
             }
             Response::LeaseGrant(lease) => {
                 self.lease.granted.inc();
@@ -30,19 +40,12 @@ impl Metrics {
             Response::Compact => self.mvcc.compaction_last.set(jiff::Timestamp::now().as_second()),
             Response::LeaseCheckpoint | Response::Alarm(_) | Response::Auth(_) | Response::Noted => {}
         }
+        self.mvcc.count(&ops);
     }
 }
 
 impl Mvcc {
-    fn applied(&self, command: &Command, response: &Response) {
-        let mut ops = Ops::default();
-        match (command, response) {
-            (Command::Put(put), Response::Put(_)) => ops.put(put),
-            (_, Response::DeleteRange(_)) => ops.deletes += 1,
-            (_, Response::Range(_)) => ops.ranges += 1,
-            (Command::Txn(txn), Response::Txn(result)) => ops.txn(txn, result),
-            _ => return,
-        }
+    fn count(&self, ops: &Ops) {
         self.range_total.inc_by(ops.ranges);
         self.put_total.inc_by(ops.puts);
         self.put_size.add(i64::try_from(ops.put_bytes).unwrap_or(i64::MAX));
@@ -67,7 +70,7 @@ impl Ops {
                 (Some(Request::RequestTxn(nested)), OpResult::Txn(result)) => self.txn(nested, result),
                 (_, OpResult::DeleteRange(_)) => self.deletes += 1,
                 (_, OpResult::Range(_)) => self.ranges += 1,
-                _ => {}
+                (_, OpResult::Put(_) | OpResult::Txn(_) | OpResult::Empty) => {}
             }
         }
     }

@@ -40,7 +40,7 @@ pub use hash::{CompactionHashes, KeyHash, PastCompaction};
 pub use ids::{ClusterId, LeaseId, MemberId, RaftIndex, Revision, Term};
 pub use key_range::{KeyRange, RangeEnd};
 pub use kv::{
-    range::{RangeResult, has_revision_filters, is_default_order},
+    range::{RangeResult, fetch_limit, has_revision_filters, is_default_order},
     txn::{OpResult, TxnResult, is_read_only, is_serializable},
     validate,
     write::{Change, ChangeKind, DeleteRangeResult, PutResult},

@@ -14,9 +14,8 @@ pub const NEXT_ADDRESS: Duration = Duration::from_millis(250);
 /// Addresses of one host that are tried: a few of both families, and no flood where a name leads to very many.
 pub const ADDRESSES: usize = 16;
 
-/// The most that a [`crate::Cork`] holds, in bytes. A larger write would save no more than a hundredth of its time.
+/// The most that a [`crate::Cork`] holds, in bytes. It bounds the memory of a connection: some hundred small answers fit.
 pub const CORK_BYTES: usize = 64 << 10;
 
-/// The largest write that it copies, in bytes: a whole frame of HTTP/2 and what came before it. Copying that takes a tenth of the
-/// time of a system call.
+/// The largest write that it copies, in bytes: a whole frame of HTTP/2 and what came before it.
 pub const CORKED_WRITE_BYTES: usize = 32 << 10;

@@ -9,7 +9,7 @@ use kvnode_mvcc::{
     ApplyError, Command, OpResult, RangeResult, ReadError, Record, RecordMeta, Response, TxnResult,
 };
 use kvnode_proto::etcdserverpb::{
-    CompactionRequest, Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
+    CompactionRequest, Compare, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
     compare::{CompareTarget, TargetUnion},
     request_op::Request,
 };
@@ -18,6 +18,7 @@ use crate::{
     clock::SECOND,
     history::{Change, Done, Seen, Sight, Told, interval},
     oracle::{Judgement, Violation},
+    transactions::operations,
     users::User,
     world::{Phase, World},
 };
@@ -220,8 +221,6 @@ impl Wish {
     }
 
     fn command(&self) -> Command {
-        let operations =
-            |all: Vec<Request>| all.into_iter().map(|one| RequestOp { request: Some(one) }).collect();
         match (self.only_if, &self.operations[..]) {
             (None, [Request::RequestPut(put)]) => Command::Put(put.clone()),
             (None, [Request::RequestDeleteRange(deletion)]) => Command::DeleteRange(deletion.clone()),

@@ -32,10 +32,13 @@ impl Sim {
     /// A member has started. It answers for all that it has read without another sync, and writes on as if nothing lay behind it.
     pub(crate) fn drill_start(&mut self, machine: u64, last: LogEnd) -> Judgement {
         let home = &self.machines[&machine];
-        let found = read_copy(&home.disk.image(self.drills.next()), home.segment_bytes).ok().flatten();
+        let refused =
+            |error| Violation(format!("m{machine} has started, and would not start again: {error}"));
+        let found = read_copy(&home.disk.image(self.drills.next()), home.segment_bytes).map_err(refused)?;
         let is_torn = found.as_ref().is_some_and(Found::was_torn);
-        let recovered = found.and_then(|found| found.recover(String::new(), self.member_settings.store).ok());
-        let copy = recovered.map(|found| LogEnd::of(&found.raft)).unwrap_or_default();
+        let recovered = found.map(|found| found.recover(String::new(), self.member_settings.store));
+        let copy =
+            recovered.transpose().map_err(refused)?.map(|found| LogEnd::of(&found.raft)).unwrap_or_default();
         if is_torn || copy != last {
             let what = format!("m{machine} starts with {last:?}, and its disk has {copy:?}");
             return Err(Violation(format!("{what}; remains of a write follow: {is_torn}")));

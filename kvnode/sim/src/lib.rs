@@ -5,11 +5,16 @@
 //! clock, and a disturber that pulls plugs, cuts cables and lets disks hang. An administrator adds, replaces and removes
 //! members. Everything that happens is drawn from the seed, so a failure can be run again.
 //!
-//! Clients read, write and replace keys, send transactions of every shape ([`model`]), hold leases, watch, and use rights that are given and taken away. Each does what a
-//! service of the client port does with its member. [`oracle`] and [`history`] judge: answers are linearizable, watchers hear
-//! everything once and in order, no lease ends early and every one ends, members at the same index have the same state and
-//! would write the same checkpoint, nothing that a disk promised is forgotten ([`drills`]), a bit that rots on a disk is noticed, no part of
-//! a member keeps the processor busy for nothing. [`leaders`] judges what a leader knows, and for how long it goes on.
+//! Clients read, write and replace keys, send transactions of every shape ([`model`]), hold leases, watch, and use rights that are
+//! given and taken away. Each does what a service of the client port does with its member. [`oracle`] and [`history`] judge:
+//!
+//! - Answers are linearizable, and watchers hear everything once and in order.
+//! - No lease ends early, and every one ends.
+//! - Members at the same index have the same state and would write the same checkpoint.
+//! - Nothing that a disk promised is forgotten ([`drills`]), and a bit that rots on a disk is noticed.
+//! - No part of a member keeps the processor busy for nothing.
+//!
+//! [`leaders`] judges what a leader knows, and for how long it goes on.
 //!
 //! Two things test the judges. `mutants/*.txt` lists bugs to plant in members, and some seed has to notice each. And a run can be
 //! written down for the robustness suite of etcd ([`Sim::report`]), which judges it by code that is not ours.

@@ -14,13 +14,14 @@ use kvnode_proto::{
         AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest,
         AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserChangePasswordRequest,
         AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, Compare, DeleteRangeRequest, PutRequest,
-        RangeRequest, RequestOp, TxnRequest, request_op::Request,
+        RangeRequest, TxnRequest, request_op::Request,
     },
 };
 
 use crate::{
     clock::SECOND,
     oracle::Violation,
+    transactions::operations,
     users::User,
     world::{Phase, World},
 };
@@ -167,7 +168,7 @@ async fn insist(root: &mut User, command: &Command) -> bool {
 
 /// A transaction of one operation.
 fn alone(request: Request) -> TxnRequest {
-    TxnRequest { success: vec![RequestOp { request: Some(request) }], ..TxnRequest::default() }
+    TxnRequest { success: operations([request]), ..TxnRequest::default() }
 }
 
 /// Something that the guest does in a room.

@@ -62,7 +62,8 @@ fn key(number: u64) -> Bytes {
     format!("{REWRITTEN}{number}").into()
 }
 
-fn operations(requests: impl IntoIterator<Item = Request>) -> Vec<RequestOp> {
+/// A branch of these requests.
+pub fn operations(requests: impl IntoIterator<Item = Request>) -> Vec<RequestOp> {
     requests.into_iter().map(|request| RequestOp { request: Some(request) }).collect()
 }
 

@@ -64,7 +64,7 @@ impl Durations {
         }
     }
 
-    /// Where a command that goes through raft is noted.
+    /// Where a command that goes through raft is noted. Every command is noted under its name; the frequent ones are looked up once.
     pub fn of(&self, command: &Command) -> Cow<'_, ByOutcome> {
         Cow::Borrowed(match command {
             Command::Put(_) => &self.put,

@@ -11,8 +11,7 @@ use std::{
 
 use kvnode_member::{Applied, Caller};
 use kvnode_mvcc::{
-    Command, Request, Response, TxnResult, View, has_revision_filters, is_default_order, is_read_only,
-    is_serializable, quota, validate,
+    Command, Request, Response, TxnResult, View, fetch_limit, is_read_only, is_serializable, quota, validate,
 };
 use kvnode_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse,
@@ -64,27 +63,24 @@ async fn read(call: &Call, request: &RangeRequest) -> Result<RangeAnswer, Status
 
 /// Whether reading would keep the thread from its other connections for long. Counting costs next to nothing.
 fn is_large(view: &View, request: &RangeRequest) -> bool {
-    // A limit bounds the work only where the first keys are the ones that are wanted.
-    let wants_first = is_default_order(request) && !has_revision_filters(request);
-    let is_page = wants_first && (1..=LARGE_RANGE_KEYS).contains(&request.limit);
+    let is_page = fetch_limit(request).is_some_and(|keys| keys <= LARGE_RANGE_KEYS);
     if request.range_end.is_empty() || request.count_only || is_page {
         return false;
     }
     let count = RangeRequest { count_only: true, ..request.clone() };
-    view.range(&count).is_ok_and(|result| result.count > LARGE_RANGE_KEYS)
+    view.range(&count)
+        .is_ok_and(|result| usize::try_from(result.count).is_ok_and(|keys| keys > LARGE_RANGE_KEYS))
 }
 
-/// Whether a branch of the transaction has a large range.
+/// Whether a branch of a read-only transaction has a large range. Such a transaction has nothing but ranges.
 fn reads_much(view: &View, request: &TxnRequest) -> bool {
-    request.success.iter().chain(&request.failure).any(|operation| match &operation.request {
-        Some(request_op::Request::RequestRange(range)) => is_large(view, range),
-        Some(request_op::Request::RequestTxn(txn)) => reads_much(view, txn),
-        _ => false,
+    request.success.iter().chain(&request.failure).any(|operation| {
+        matches!(&operation.request, Some(request_op::Request::RequestRange(range)) if is_large(view, range))
     })
 }
 
 /// Keys that are read on the spot: a millisecond's work, at which handing it over and back begins to pay.
-const LARGE_RANGE_KEYS: i64 = 5_000;
+const LARGE_RANGE_KEYS: usize = 5_000;
 
 /// Writes a key.
 pub async fn put(call: Call, request: PutRequest) -> Result<PutResponse, Status> {

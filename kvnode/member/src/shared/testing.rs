@@ -56,12 +56,7 @@ pub(crate) fn begin() -> Instant {
 
 /// Of a member that has just begun and whose next tick never comes.
 pub(crate) fn shared() -> SharedRef {
-    shared_with(|_| {})
-}
-
-/// As [`shared`], with other settings.
-pub(crate) fn shared_with(change: impl FnOnce(&mut Settings)) -> SharedRef {
-    shared_of(&Store::new(Config::default()), change)
+    shared_of(&Store::new(Config::default()), |_| {})
 }
 
 /// Of a member with this state.

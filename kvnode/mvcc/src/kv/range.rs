@@ -91,7 +91,8 @@ fn positive(limit: i64) -> Option<usize> {
 
 /// How many keys to fetch: one more than wanted tells whether there are more. Sorting and filtering need all of them.
 /// etcd takes every request without a sort order for the default one here, also if it names a sort target.
-fn fetch_limit(request: &RangeRequest) -> Option<usize> {
+#[must_use]
+pub fn fetch_limit(request: &RangeRequest) -> Option<usize> {
     if !is_default_order(request) || has_revision_filters(request) {
         return None;
     }
