@@ -17,8 +17,8 @@ HERE=$(dirname "$SELF")
 JOBS=${JOBS:-$((2 * $(nproc)))}
 # Three times what the longest test takes.
 TEST_SECONDS_MAX=300
-# What a robustness test may take to look for a linear history, and as much again.
-ROBUSTNESS_SECONDS_MAX=600
+# Twice what the longest robustness test takes. A search for a linear history that is not over by then will not end.
+ROBUSTNESS_SECONDS_MAX=90
 
 # package_of SUITE: the package of etcd's tests that holds it.
 package_of() {
@@ -55,9 +55,10 @@ outcome() {
   echo "$word $(grep -c '^  *--- PASS' "$1" || true)"
 }
 
-# is_sound_after_all LOG REPORTS: whether all that failed is a search that ran out of time, and a narrower one succeeds.
+# is_sound_after_all LOG REPORTS: whether a test had nothing left to do but its search, and a narrower search succeeds.
 is_sound_after_all() {
-  [ "$(grep -E '^ +[a-z_]+_test\.go:[0-9]+: ' "$1" | sed 's/^[^ ]* *[^ ]* //')" = 'linearization: Timeout' ] &&
+  grep -q '^panic: test timed out' "$1" && ! grep -qE '^ +[a-z_]+_test\.go:[0-9]+: ' "$1" &&
+    grep '^ *logger.go' "$1" | tail -n 1 | grep -q 'Validating linearizable operations' &&
     "$HERE/judge.sh" -again "$2"/*/*/ >>"$1" 2>&1
 }
 
@@ -83,8 +84,8 @@ one() {
   rm -rf "$TMPDIR"
   result=$(outcome "$log" "${2%%/*}")
   if is_sound_after_all "$log" "$RESULTS_DIR"; then
-    say "$1: $2: the suite's search ran out of time; it accepts the history without the requests that had no effect"
-    result="pass $(grep -c '^  *--- FAIL' "$log")"
+    say "$1: $2: the suite's search ran out of time; it accepts the history once the log has settled the requests without an answer"
+    result="pass $(grep -c '^=== RUN .*/' "$log")"
   fi
   echo "$2 $result" >"$WORK/$1/$name.result"
   say "$1: $(cat "$WORK/$1/$name.result") in $(seconds $(($(now_ms) - began))) s"

@@ -1,7 +1,7 @@
 // Judge has the robustness suite of etcd say what it makes of simulated runs: `judge FOLDER...`, each a run that the example
 // `storm` of kvnode-sim wrote. It fails if the suite refuses one, or if the suite accepts a run that was changed into a lie.
 //
-// `judge -again FOLDER` is for the report of a real run on which the suite's search ran out of time. See narrow.
+// `judge -again FOLDER` is for the report of a real run on which the suite's search ran out of time. See narrow.go.
 package main
 
 import (
@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +22,7 @@ import (
 // How long the suite may look for an order in which everything happened. Where there is one it takes milliseconds.
 const limit = 5 * time.Minute
 
-var again = flag.Bool("again", false, "leave out transactions that got no answer and wrote nothing")
+var again = flag.Bool("again", false, "take from the log what became of requests that got no answer")
 
 func main() {
 	flag.Parse()
@@ -78,29 +77,6 @@ func judge(folder string, change lie) error {
 	}
 	result := validate.ValidateAndReturnVisualize(zap.NewNop(), validate.Config{}, reports, requests, limit)
 	return result.Error()
-}
-
-// narrow leaves out the transactions that got no answer and, by the log, wrote nothing. Each of them doubles the search.
-// A request without an answer may have been lost, so an order that explains the rest explains the whole history.
-func narrow(reports []report.ClientReport, requests []model.EtcdRequest) {
-	written := map[model.PutOptions]bool{}
-	for _, event := range model.NewReplay(requests).Events {
-		written[model.PutOptions{Key: event.Key, Value: event.Value}] = true
-	}
-	mayHaveWritten := func(operation model.EtcdOperation) bool {
-		put := model.PutOptions{Key: operation.Put.Key, Value: operation.Put.Value}
-		return operation.Type == model.DeleteOperation || operation.Type == model.PutOperation && written[put]
-	}
-	for i := range reports {
-		kept := reports[i].KeyValue[:0]
-		for _, operation := range reports[i].KeyValue {
-			request, told := operation.Input.(model.EtcdRequest), operation.Output.(model.MaybeEtcdResponse)
-			if told.Error == "" || request.Type != model.Txn || slices.ContainsFunc(request.Txn.AllOperations(), mayHaveWritten) {
-				kept = append(kept, operation)
-			}
-		}
-		reports[i].KeyValue = kept
-	}
 }
 
 // checkSuite tells each lie about the first run that has something for it. The suite has to notice.
