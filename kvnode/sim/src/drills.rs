@@ -6,7 +6,7 @@
 use kvnode_member::{Found, PartName, Runtime as _};
 
 use crate::{
-    machine::{read_copy, recover_copy},
+    machine::read_copy,
     oracle::{Judgement, LogEnd, Violation},
     sim::Sim,
 };
@@ -52,9 +52,15 @@ impl Sim {
         let Some(process) = &home.process else { return Ok(()) };
         let wrong = |what: String| Violation(format!("after a power cut now, {what}"));
         let copy = home.disk.image(self.drills.next());
-        let found = recover_copy(&copy, home.segment_bytes, self.member_settings.store);
-        let found = found.map_err(|error| wrong(format!("m{machine} would not start: {error}")))?;
-        let raft = found.map(|found| found.raft).unwrap_or_default();
+        let refused = |error| wrong(format!("m{machine} would not start: {error}"));
+        let found = read_copy(&copy, home.segment_bytes).map_err(refused)?;
+        if home.disk.is_synced() && found.as_ref().is_some_and(Found::was_torn) {
+            return Err(wrong(format!(
+                "m{machine} would find remains behind its log, and no write is under way"
+            )));
+        }
+        let recovered = found.map(|found| found.recover(String::new(), self.member_settings.store));
+        let raft = recovered.transpose().map_err(refused)?.map(|found| found.raft).unwrap_or_default();
         let (state, last) = (raft.hard_state, LogEnd::of(&raft));
         let applied = process.member.reader().view().applied().0.0;
         if last.index < applied.max(state.commit) || state.commit.max(raft.applied) < committed {

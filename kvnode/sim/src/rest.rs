@@ -13,6 +13,7 @@ use crate::{
     machine::Process,
     oracle::{Judgement, Violation},
     sim::Sim,
+    watchers,
     world::Members,
 };
 
@@ -96,10 +97,11 @@ impl Sim {
         facts.into_iter().find(|(is_so, _)| !is_so).map(|(_, what)| what)
     }
 
-    /// Members that agree would write the same checkpoint.
+    /// Members that agree would write the same checkpoint, and let watchers begin at the same revisions.
     pub(crate) fn judge_rest(&self) -> Judgement {
         self.members().try_for_each(|(machine, process)| {
             let Some(process) = process else { return Ok(()) };
+            watchers::judge_edge(machine, &process.member)?;
             self.world.oracle.borrow_mut().checkpoints.compare(machine, &process.member.reader().view())
         })
     }

@@ -219,6 +219,11 @@ async fn visit(guest: &mut User, room: &Room, right: Option<Type>) {
             let command = match request {
                 Request::RequestPut(put) if world.chance(500) => Command::Put(put),
                 Request::RequestDeleteRange(delete) if world.chance(500) => Command::DeleteRange(delete),
+                // What is forbidden is so in a branch that is not taken, too.
+                request if !visit.is_allowed(right) && room.0.is_multiple_of(2) => {
+                    let hidden = TxnRequest { failure: operations([request]), ..TxnRequest::default() };
+                    Command::Txn(alone(Request::RequestTxn(hidden)))
+                }
                 request => Command::Txn(alone(Request::RequestTxn(alone(request)))),
             };
             guest.propose(command).await.map(|outcome| outcome.map(drop))

@@ -2,10 +2,10 @@
 
 use std::rc::Rc;
 
-use kvnode_member::{Applied, Credentials, MemberError};
+use kvnode_member::{Applied, Caller, Credentials, MemberError};
 use kvnode_mvcc::{
     ApplyError, Command, RangeResult, Request, Response, Revision,
-    auth::{AuthError, AuthResponse},
+    auth::{AuthError, AuthResponse, SimpleTokens},
 };
 use kvnode_proto::etcdserverpb::{InternalAuthenticateRequest, RangeRequest, RequestHeader};
 
@@ -20,6 +20,16 @@ pub struct User {
     client: u64,
 }
 
+/// Every token was given by some member, so no member may refuse one for being ahead of its own state.
+async fn identify(member: &Reached, credentials: &Credentials) -> Result<Caller, MemberError> {
+    let outcome = member.identify(credentials).await;
+    let given = credentials.token.as_deref().and_then(SimpleTokens::index);
+    let applied = member.reader().view().applied().0.0;
+    let is_hasty = outcome == Err(MemberError::InvalidToken) && given.is_some_and(|index| index > applied);
+    assert!(!is_hasty, "a member that has applied {applied} refuses the token of {given:?}");
+    outcome
+}
+
 impl User {
     pub fn new(world: Rc<World>, name: &'static str) -> Self {
         let client = world.report.as_ref().map_or(0, |report| report.borrow_mut().client());
@@ -31,7 +41,7 @@ impl User {
         let (credentials, began, asked) =
             (self.credentials.clone(), self.world.clock.micros(), command.clone());
         let propose = move |member: Reached| async move {
-            let who = member.identify(&credentials).await?;
+            let who = identify(&member, &credentials).await?;
             let header = RequestHeader { id: 0, username: who.user, auth_revision: who.auth_revision };
             let applied = member.propose(Request { header, command }).await?;
             Ok::<_, MemberError>((applied, member.reader().view().revision()))
@@ -60,7 +70,7 @@ impl User {
             (self.credentials.clone(), self.world.clock.micros(), request.clone());
         let read = move |member: Reached| async move {
             member.linearize().await?;
-            let who = member.identify(&credentials).await?;
+            let who = identify(&member, &credentials).await?;
             let view = member.reader().view();
             view.authorizer().range(who.requester(), &request).map_err(ApplyError::from)?;
             view.range(&request).map_err(|error| MemberError::Apply(error.into()))

@@ -3,7 +3,10 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
-use futures::future::{Either, select};
+use futures::{
+    FutureExt as _,
+    future::{Either, select},
+};
 use kvnode_mvcc::{
     ChangeKind, Record,
     watch::{AnswerKind, WatchAnswer, WatchEvent},
@@ -75,6 +78,25 @@ fn hear(world: &World, machine: u64, next: i64, revision: i64, changes: &[Change
         let gone = changes.iter().filter(|change| change.value.is_none());
         let leases = gone.filter_map(|change| holders::lease_of(&change.key));
         leases.for_each(|lease| report.borrow_mut().lease_ended(lease, revision, now));
+    }
+    Ok(())
+}
+
+/// A watcher may begin at the compacted revision, and not at the one before.
+pub fn judge_edge(machine: u64, member: &Reached) -> Judgement {
+    let compacted = member.reader().view().compact_revision().0;
+    for start in [compacted - 1, compacted].into_iter().filter(|start| *start > 0) {
+        let mut watching = member.watches().open();
+        watching.with(|stream, hub| stream.create(hub, &create(all(), start), Ok(())));
+        watching.with(|stream, hub| stream.collect(hub));
+        let mut answers = std::iter::from_fn(|| watching.answer().now_or_never().flatten());
+        let is_refused = answers.any(|answer| matches!(answer.kind, AnswerKind::Compacted(_)));
+        if is_refused != (start < compacted) {
+            let what = format!(
+                "m{machine} is compacted at {compacted}; a watcher from {start} is refused: {is_refused}"
+            );
+            return Err(Violation(what));
+        }
     }
     Ok(())
 }

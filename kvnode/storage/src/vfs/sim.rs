@@ -150,6 +150,12 @@ impl SimDisk {
         lock(&self.state).powered
     }
 
+    /// Whether all that was written to files is synced, so that a power cut would change none of them.
+    pub fn is_synced(&self) -> bool {
+        let is_pending = |node: &Node| matches!(node, Node::File(file) if !file.pending.is_empty());
+        !lock(&self.state).nodes.iter().any(is_pending)
+    }
+
     /// Takes a planned cut back, as if only the process had been killed at that point: what was not synced is still in memory.
     pub fn resume(&self) {
         let mut state = lock(&self.state);

@@ -493,7 +493,8 @@ impl TakenWal {
         prepare::remove_leftovers(&*vfs, &dir).map_err(WalError::io("clean", &dir))?;
         vfs.sync_dir(&dir).map_err(WalError::io("sync", &dir))?;
 
-        let torn = ending.torn.map(|reason| TornTail {
+        let beginning_lost = (ending.dirty_end > ending.end).then_some("the beginning of a write is missing");
+        let torn = ending.torn.or(beginning_lost).map(|reason| TornTail {
             path,
             offset: ending.end as u64,
             bytes: (ending.dirty_end - ending.end) as u64,
