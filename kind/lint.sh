@@ -24,7 +24,7 @@ check_scripts() {
   shellcheck -x "${files[@]}"
 }
 
-check_chart() { helm lint --quiet charts/kvnode-operator; }
+check_charts() { helm lint --quiet charts/*; }
 
 cd "$REPO_DIR"
 if [ "${1:-}" = audit ]; then
@@ -47,4 +47,4 @@ else
 fi
 step "shell scripts" check_scripts
 "$KIND_DIR/tools.sh" helm
-step "chart" check_chart
+step "charts" check_charts

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the files of a release into target/dist, for amd64 and arm64, from the commit that is checked out: images, the chart, one
+# Builds the files of a release into target/dist, for amd64 and arm64, from the commit that is checked out: images, the charts, one
 # manifest, a bundle for OpenShift, programs, the kubectl plugin for krew, and what says where all of it comes from. CHECK=1 builds
 # everything twice, in different folders, and compares.
 # Never: publishes a file, and never takes a change that is not committed.
@@ -61,12 +61,12 @@ image() {
   write_image "$2/$3-$VERSION.oci.tar" "$REGISTRY/$3:$VERSION" "$source/images/$3"
 }
 
-# The chart, and what installs it with exactly these images.
+# The charts, and what installs the operator with exactly these images.
 write_chart() {
   local source=$1 into=$2 operator kvnode
   operator=$(image "$source" "$into" operator)
   kvnode=$(image "$source" "$into" kvnode)
-  helm package "$source/charts/kvnode-operator" --destination "$into"
+  helm package "$source"/charts/* --destination "$into"
   cat >"$into/images.yaml" <<END
 # The images of version $VERSION by their digests: helm install --values images.yaml
 image: { digest: "$operator" }

@@ -10,6 +10,7 @@ mod api_server;
 mod backup;
 mod bad_input;
 mod certificates;
+mod chart;
 mod deletion;
 mod disks;
 mod fencing;
