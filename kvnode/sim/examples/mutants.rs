@@ -1,5 +1,5 @@
 //! Plants the bugs of `mutants/*.txt` one by one in a copy of the newest commit, runs up to a thousand seeds on each, and tells
-//! which seed notices it, if any. With arguments it plants only the bugs whose names have all of these words. Each verdict goes
+//! which seed notices it, if any. With arguments it plants only the bugs whose names hold one of them. Each verdict goes
 //! into `kvnode/docs/mutants.md` at once; the lines of the other bugs stay as they are.
 
 use std::{
@@ -43,7 +43,8 @@ struct Garden {
 fn main() -> Result<ExitCode, Box<dyn Error>> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize()?;
     let wanted: Vec<String> = std::env::args().skip(1).collect();
-    let is_wanted = |mutant: &Mutant| wanted.iter().all(|word| mutant.name.contains(word));
+    let is_wanted =
+        |mutant: &Mutant| wanted.is_empty() || wanted.iter().any(|word| mutant.name.contains(word));
     let all = Mutant::all(&root)?;
     let mutants: Vec<&Mutant> = all.iter().filter(|mutant| is_wanted(mutant)).collect();
     let garden = Garden { copy: root.join("target/mutants/copy"), build: root.join("target/mutants/build") };

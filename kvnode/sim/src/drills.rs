@@ -13,6 +13,8 @@ use crate::{
 
 /// After how many of a thousand steps that may have written there is a drill.
 const DRILLS_PERMILLE: u64 = 30;
+/// What a failed checkpoint has harmed is seen only until the next one.
+const ROUGH_DRILLS_PERMILLE: u64 = 120;
 
 impl Sim {
     /// A part has taken a step, and its messages have left.
@@ -23,7 +25,8 @@ impl Sim {
         let now = self.world.clock.now();
         let is_done = process.members_changed > 0 && process.parts.due(PartName::Log, now).is_none();
         let changed = if is_done { std::mem::take(&mut process.members_changed) } else { 0 };
-        if changed > 0 || (part == PartName::Log && self.drills.chance(DRILLS_PERMILLE)) {
+        let permille = if self.world.is_rough { ROUGH_DRILLS_PERMILLE } else { DRILLS_PERMILLE };
+        if changed > 0 || (part == PartName::Log && self.drills.chance(permille)) {
             self.drill_now(machine, changed)?;
         }
         Ok(())

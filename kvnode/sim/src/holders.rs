@@ -11,9 +11,13 @@ use kvnode_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, PutReque
 use crate::{
     clock::SECOND,
     network::Reached,
+    oracle::Violation,
     users::User,
     world::{Phase, World},
 };
+
+/// Only a lease this long outlasts an election and the pause of a leader.
+pub const LONG_SECONDS: u64 = 10;
 
 /// Goes on for ever.
 pub async fn run(world: Rc<World>) {
@@ -33,7 +37,7 @@ async fn take_lease(user: &mut User) {
     let mut revoked = None;
     while user.world.phase.get() == Phase::Storm
         && !user.world.is_new()
-        && let Some((lease, key)) = grant(user, revoked).await
+        && let Some((lease, key)) = grant(user, revoked, draw_seconds(&user.world)).await
         && hold(user, lease, &key).await
         // That judge knows a lease by the name of its key.
         && !user.world.is_for_etcd()
@@ -42,10 +46,12 @@ async fn take_lease(user: &mut User) {
     }
 }
 
-/// A new lease, and the key on it. It gets the ID of the one that was `revoked`, if there is one.
-async fn grant(user: &mut User, revoked: Option<LeaseId>) -> Option<(LeaseId, Bytes)> {
-    // Only a long lease outlasts an election and the pause of a leader.
-    let ttl = if user.world.chance(300) { 10 } else { 2 + user.world.below(4) };
+fn draw_seconds(world: &World) -> u64 {
+    if world.chance(300) { LONG_SECONDS } else { 2 + world.below(4) }
+}
+
+/// A new lease of `ttl` seconds, and the key on it. It gets the ID of the one that was `revoked`, if there is one.
+pub async fn grant(user: &mut User, revoked: Option<LeaseId>, ttl: u64) -> Option<(LeaseId, Bytes)> {
     let number = user.world.number();
     let (id, began) =
         (revoked.map_or(i64::try_from(number).ok()?, |lease| lease.0), user.world.clock.micros());
@@ -101,13 +107,30 @@ async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) -> bool {
             Some(Err(_)) | None => {}
         }
     }
-    if !world.chance(300) {
+    if !world.chance(if world.is_rough { 800 } else { 300 }) {
         return false;
     }
     let until = world.oracle.borrow_mut().lease_ends(key);
     // The answer may be lost; then it ends by itself.
     let answer = user.propose(Command::LeaseRevoke(LeaseRevokeRequest { id: lease.0 })).await;
-    matches!(answer, Some(Ok(_))) && world.clock.micros() < until
+    let Some(Ok(applied)) = answer else { return false };
+    let is_in_time = world.clock.micros() < until;
+    if world.is_rough {
+        ask_for_revoked(&world, lease, applied.term.0).await;
+    }
+    is_in_time
+}
+
+/// A lease was revoked in `term`. The leader must not tell of it, also if it applies later than the member that answered.
+async fn ask_for_revoked(world: &World, lease: LeaseId, term: u64) {
+    let Some(leader) = world.leader() else { return };
+    let ask =
+        move |member: Reached| async move { (member.status().term, member.time_to_live_here(lease).await) };
+    if let Some((leads, Ok(left))) = world.ask_at(leader, ask).await
+        && leads >= term
+    {
+        world.judge(Err(Violation(format!("m{leader} tells of the revoked lease {lease}: {left:?}"))));
+    }
 }
 
 /// Whichever member renewed the lease, the leader has to know of that much time.

@@ -3,7 +3,7 @@
 //! The members are those that ship: `kvnode-member` as it is, run one step and one effect at a time ([`machine`]), with the
 //! tasks beside its parts. A [`Sim`] gives them simulated disks, a network that loses, delays, duplicates and reorders, a
 //! clock, and a disturber that pulls plugs, cuts cables and lets disks hang. An administrator adds, replaces and removes
-//! members. Everything that happens is drawn from the seed, so a failure can be run again.
+//! members. Every eighth run has [`hardships`], too. Everything that happens is drawn from the seed, so a failure can be run again.
 //!
 //! Clients read, write and replace keys, send transactions of every shape ([`model`]), hold leases, watch, and use rights that are
 //! given and taken away. Each does what a service of the client port does with its member. [`oracle`] and [`history`] judge:
@@ -29,6 +29,7 @@ mod clients;
 mod clock;
 mod disturb;
 mod drills;
+mod hardships;
 mod history;
 mod holders;
 mod leaders;

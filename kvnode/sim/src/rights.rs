@@ -145,7 +145,7 @@ fn house() -> Vec<Command> {
 }
 
 /// Tries until it has happened. Returns whether that is all that happens: an attempt without an answer may still be on its way.
-async fn insist(root: &mut User, command: &Command) -> bool {
+pub async fn insist(root: &mut User, command: &Command) -> bool {
     let mut is_certain = true;
     loop {
         match root.propose(command.clone()).await {

@@ -28,7 +28,7 @@ use kvnode_raft::{PreVote, SnapshotOutcome};
 use crate::{
     administrator, clients,
     clock::{MILLISECOND, SECOND},
-    disturb, holders, leaders,
+    disturb, hardships, holders, leaders,
     machine::{Birth, Machine, TICK},
     network::{Weather, url},
     oracle::{ELECTION_TIMEOUT, Judgement, LEARNERS_MAX, Violation},
@@ -56,6 +56,13 @@ pub struct Settings {
     pub judge: Judge,
 }
 
+impl Settings {
+    /// Whether the run has [`hardships`]. The seed says it, and no dice, so the other runs do not depend on them.
+    pub(crate) fn is_rough(self) -> bool {
+        self.judge == Judge::Own && self.seed % 8 == 7
+    }
+}
+
 pub enum Event {
     /// A part of a member gets to run.
     Run {
@@ -66,6 +73,12 @@ pub enum Event {
     Arrive {
         to: u64,
         packet: Box<Packet>,
+    },
+    /// The transport gets round to a snapshot that raft has asked for.
+    SnapshotLeaves {
+        at: u64,
+        life: u64,
+        message: Box<Message>,
     },
     SnapshotSent {
         at: u64,
@@ -123,13 +136,13 @@ impl Sim {
     pub fn new(settings: Settings) -> Self {
         let mut random = Random::new(settings.seed);
         let weather = Weather::draw(&mut random);
-        let member_settings = member_settings(&mut random, settings.judge);
+        let member_settings = member_settings(&mut random, settings);
         let count = [1, 3, 3, 5][random.below(4) as usize];
         let with_rights = random.chance(300) && settings.judge == Judge::Own;
         let mut sim = Self {
             settings,
             preempted_permille: [50, 50, 500][random.below(3) as usize],
-            world: Rc::new(World::new(random, settings.judge)),
+            world: Rc::new(World::new(random, settings)),
             machines: BTreeMap::new(),
             weather,
             member_settings,
@@ -171,6 +184,12 @@ impl Sim {
         ];
         if self.settings.judge == Judge::Own {
             clients.push(transactions::run(world()).boxed_local());
+        }
+        if self.world.is_rough {
+            clients.extend([
+                hardships::alarms(world()).boxed_local(),
+                hardships::renewals(world()).boxed_local(),
+            ]);
         }
         if with_rights {
             clients.push(rights::run(world()).boxed_local());
@@ -304,9 +323,10 @@ impl Sim {
 
     fn handle(&mut self, number: u64, event: Event) -> Judgement {
         let (machine, life) = match &event {
-            Event::Run { at, life, .. } | Event::SnapshotSent { at, life, .. } | Event::End { at, life } => {
-                (*at, Some(*life))
-            }
+            Event::Run { at, life, .. }
+            | Event::SnapshotLeaves { at, life, .. }
+            | Event::SnapshotSent { at, life, .. }
+            | Event::End { at, life } => (*at, Some(*life)),
             Event::Arrive { to, .. } => (*to, None),
             Event::Restart(machine) => return self.restart(*machine),
             Event::Mend => {
@@ -336,6 +356,7 @@ impl Sim {
         match event {
             Event::Run { part, .. } => self.run_part(machine, part, number),
             Event::Arrive { packet, .. } => self.arrive(machine, *packet),
+            Event::SnapshotLeaves { message, .. } => self.send_one(machine, *message),
             Event::SnapshotSent { to, outcome, in_flight, .. } => {
                 if let Some(process) = &home.process {
                     process.api.snapshot_sent(to, outcome);
@@ -378,6 +399,9 @@ impl Sim {
         let Some(process) = &mut home.process else { return Ok(()) };
         if !process.is_planned(part, event) {
             return Ok(());
+        }
+        if part == PartName::Checkpoint {
+            hardships::fail_checkpoint(&self.world, &home.disk);
         }
         let now = self.world.clock.micros();
         if process.is_restless(now) {
@@ -571,7 +595,12 @@ impl Sim {
         }
         for message in messages {
             self.world.oracle.borrow_mut().sent(from, &message)?;
-            self.send_one(from, message)?;
+            if self.world.is_rough && message.r#type() == MessageType::MsgSnap {
+                let (life, message) = (self.machines[&from].life, Box::new(message));
+                self.after(self.world.below(2 * SECOND), Event::SnapshotLeaves { at: from, life, message });
+            } else {
+                self.send_one(from, message)?;
+            }
         }
         Ok(())
     }
@@ -614,6 +643,7 @@ impl Sim {
     fn arrive(&mut self, to: u64, packet: Packet) -> Judgement {
         let Packet { from, message, state } = packet;
         let receiver = MemberId(message.to);
+        hardships::pause_in_round(self, to, &message);
         if let Some(home) = self.machines.get_mut(&to) {
             if let Some(tenure) = home.process.as_mut().and_then(|process| process.tenure.as_mut()) {
                 tenure.hears(MemberId(message.from));
@@ -670,7 +700,7 @@ impl Sim {
 }
 
 /// As the flags would set them, but small, so that a short run sees everything.
-fn member_settings(random: &mut Random, judge: Judge) -> MemberSettings {
+fn member_settings(random: &mut Random, settings: Settings) -> MemberSettings {
     let pre_vote = if random.chance(500) { PreVote::On } else { PreVote::Off };
     let mut one_of = |choices: [u64; 3]| choices[random.below(3) as usize];
     MemberSettings {
@@ -678,7 +708,7 @@ fn member_settings(random: &mut Random, judge: Judge) -> MemberSettings {
         election_timeout: Duration::from_micros(ELECTION_TIMEOUT),
         initial_election_tick_advance: one_of([0, 1, 1]) == 1,
         pre_vote,
-        request_timeout: Duration::from_secs(3),
+        request_timeout: Duration::from_secs(if settings.is_rough() { 7 } else { 3 }),
         max_request_bytes: 1 << 20,
         // Inboxes overflow, and catching up takes several steps.
         watch: WatchLimits {
@@ -703,7 +733,7 @@ fn member_settings(random: &mut Random, judge: Judge) -> MemberSettings {
         sync: SyncMode::Always,
         warn_apply: Duration::from_secs(60),
         store: Config { min_lease_ttl_seconds: 2, max_learners: LEARNERS_MAX, quota_bytes: None },
-        lease_checkpointing: match (one_of([0, 0, 1]), judge) {
+        lease_checkpointing: match (one_of([0, 0, 1]), settings.judge) {
             (1, Judge::Own) => LeaseCheckpointing::On,
             _ => LeaseCheckpointing::Off,
         },

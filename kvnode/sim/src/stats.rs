@@ -37,6 +37,8 @@ stats! {
     renewals,
     /// Reads and writes of a user whose rights change.
     visits,
+    /// Alarms that a client raised.
+    alarms,
     /// Terms that had a leader.
     elections,
     /// Processes killed, their machine staying on.

@@ -71,6 +71,7 @@ pub fn coverage(total: &Stats) -> Result<(), Violation> {
         ("leases", total.leases, 1000),
         ("renewed leases", total.renewals, 4000),
         ("uses of changing rights", total.visits, 2000),
+        ("alarms", total.alarms, 100),
         ("elections", total.elections, 2000),
         ("kills", total.kills, 1000),
         ("orderly ends", total.ended, 500),

@@ -15,6 +15,7 @@ use crate::{
     oracle::{Judgement, Oracle, Violation},
     random::Random,
     report::Report,
+    sim::Settings,
     stats::Stats,
 };
 
@@ -92,6 +93,10 @@ pub struct World {
     pub keys: u64,
     /// How often in a thousand times an applier is held up at a moment where that hurts.
     pub ambush_permille: u64,
+    /// Whether the run has [`crate::hardships`].
+    pub is_rough: bool,
+    /// The machine whose leader is paused in its next round.
+    pub leader_to_pause: Cell<Option<u64>>,
     /// For etcd's judge, if it has a say.
     pub report: Option<RefCell<Report>>,
     /// Machines that are gone with their disks.
@@ -110,11 +115,13 @@ pub struct World {
 }
 
 impl World {
-    pub fn new(mut random: Random, judge: Judge) -> Self {
+    pub fn new(mut random: Random, settings: Settings) -> Self {
         Self {
             keys: [5, 5, 300][random.below(3) as usize],
             ambush_permille: [0, 100, 600][random.below(3) as usize],
-            report: (judge == Judge::Etcd).then(RefCell::default),
+            is_rough: settings.is_rough(),
+            leader_to_pause: Cell::new(None),
+            report: (settings.judge == Judge::Etcd).then(RefCell::default),
             clock: Clock::new(),
             wires: Wires::default(),
             random: RefCell::new(random),
