@@ -119,7 +119,7 @@ fn end_of_records(file: &[u8], at: usize, crc: u32, place: Place) -> Result<Step
         return Ok(Step::RecordWithoutLength(record));
     }
     let sector_end = (at + 1).next_multiple_of(SECTOR_BYTES).min(file.len());
-    if file[at..sector_end].iter().any(|byte| *byte != 0) {
+    if file[at..sector_end].iter().any(|byte| *byte != 0) || !within_one_group(file, &(at..at)) {
         return Err("a zero length word before the end");
     }
     Ok(Step::End { torn: None })

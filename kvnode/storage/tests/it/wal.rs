@@ -567,6 +567,26 @@ fn an_unwritten_sector_that_more_than_a_group_follows_was_synced() {
 }
 
 #[test]
+fn zeros_at_the_beginning_of_a_record_end_the_log_only_within_a_group() {
+    for (megabytes, was_synced) in [(1, false), (5, true)] {
+        let disk = SimDisk::new();
+        let mut wal = create(&disk, 16 << 20);
+        wal.append(None, &[entry(1, b"first")]);
+        wal.sync().unwrap();
+        let written = read_file(&disk, Path::new(FIRST)).unwrap();
+        let end = (written[..512].iter().rposition(|byte| *byte != 0).unwrap() + 1).next_multiple_of(8);
+        wal.append(None, &[entry(2, &noise(2, megabytes << 20))]);
+        wal.sync().unwrap();
+        drop(wal);
+        overwrite(&disk, end as u64, &vec![0; 512 - end]);
+        match open(&disk, 16 << 20) {
+            Ok((_, replay)) => assert!(!was_synced && indexes(&replay) == [1] && replay.torn.is_some()),
+            Err(error) => assert!(was_synced && matches!(error, WalError::Corrupt { .. }), "{error}"),
+        }
+    }
+}
+
+#[test]
 fn a_sector_lost_with_nothing_but_a_length_word_in_it_loses_no_record() {
     // Find an entry size that puts the next length word last in its sector.
     for filler in 1..600 {
