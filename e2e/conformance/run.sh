@@ -57,7 +57,10 @@ outcome() {
 
 # is_sound_after_all LOG REPORTS: whether a test had nothing left to do but its search, and a narrower search succeeds.
 is_sound_after_all() {
-  grep -q '^panic: test timed out' "$1" && ! grep -qE '^ +[a-z_]+_test\.go:[0-9]+: ' "$1" &&
+  local complaints
+  # A test that is cut off does not say whether it had failed. These files print no error but by `assert`, with its trace.
+  complaints=$(grep -E 'Error Trace:|^ +[a-z_]+\.go:[0-9]+: ' "$1" | grep -cvE '^ +(logger|testing|cluster|network|downgrade)\.go:')
+  [ "$complaints" -eq 0 ] && grep -q '^panic: test timed out' "$1" &&
     grep '^ *logger.go' "$1" | tail -n 1 | grep -q 'Validating linearizable operations' &&
     "$HERE/judge.sh" -again "$2"/*/*/ >>"$1" 2>&1
 }
@@ -81,12 +84,12 @@ one() {
   began=$(now_ms)
   isolated timeout -k 5 "$limit" "$(program_of "$1")" -test.v -test.run "^$2\$" \
     -test.timeout "$((limit - 5))s" --bin-dir "$bin" >"$log" 2>&1 </dev/null || true
-  rm -rf "$TMPDIR"
   result=$(outcome "$log" "${2%%/*}")
   if is_sound_after_all "$log" "$RESULTS_DIR"; then
     say "$1: $2: the suite's search ran out of time; it accepts the history once the log has settled the requests without an answer"
     result="pass $(grep -c '^=== RUN .*/' "$log")"
   fi
+  rm -rf "$TMPDIR"
   echo "$2 $result" >"$WORK/$1/$name.result"
   say "$1: $(cat "$WORK/$1/$name.result") in $(seconds $(($(now_ms) - began))) s"
 }

@@ -72,10 +72,16 @@ func judge(folder string, change lie) error {
 	if err != nil {
 		return err
 	}
+	var config validate.Config
 	if *again {
+		traffic, err := report.LoadTrafficDetail(folder)
+		if err != nil {
+			return err
+		}
+		config.ExpectRevisionUnique = traffic.ExpectUniqueRevision
 		narrow(reports, requests)
 	}
-	result := validate.ValidateAndReturnVisualize(zap.NewNop(), validate.Config{}, reports, requests, limit)
+	result := validate.ValidateAndReturnVisualize(zap.NewNop(), config, reports, requests, limit)
 	return result.Error()
 }
 
@@ -101,7 +107,7 @@ func readOther(reports []report.ClientReport) bool {
 	for _, client := range reports {
 		for _, operation := range client.KeyValue {
 			request, told := operation.Input.(model.EtcdRequest), operation.Output.(model.MaybeEtcdResponse)
-			if request.Type == model.Range && request.Range.Revision == 0 && len(told.Range.KVs) > 0 {
+			if request.Type == model.Range && request.Range.Revision == 0 && told.Range != nil && len(told.Range.KVs) > 0 {
 				told.Range.KVs[0].ModRevision++
 				return true
 			}
