@@ -19,7 +19,7 @@ const INDEX: &str = "operator/docs/README.md";
 const PROOFS: &str = "operator/docs/failure-modes.md";
 
 /// Names that other programs and projects gave, and that stand in documents alone.
-const OF_OTHERS: [&str; 33] = [
+const OF_OTHERS: [&str; 34] = [
     "AbortMultipartUpload",
     "ConfigMaps",
     "CoreDNS",
@@ -42,6 +42,7 @@ const OF_OTHERS: [&str; 33] = [
     "compact_rev_key",
     "etcd-prefix",
     "field-selector",
+    "force-conflicts",
     "interval_seconds",
     "io_EtcdCluster",
     "keyFile",
