@@ -21,15 +21,10 @@ fn a_release_of_the_chart_for_clusters_is_ready_when_helm_has_waited() {
         );
 
         helm(scenario, &["uninstall", "core", "--wait"]).await?;
-        let left = scenario
-            .kubectl(&[
-                "get",
-                "etcdclusters,etcdusers,etcdbackupschedules",
-                "-o=name",
-                "-l=app.kubernetes.io/managed-by=Helm",
-            ])
-            .await?;
-        ensure!(left.trim() == "etcdcluster.kvnode.io/core", "the release has left {left}");
+        let left =
+            scenario.kubectl(&["get", "etcdclusters,etcdusers,etcdbackupschedules", "-o=name"]).await?;
+        let is_left = ["etcdcluster.kvnode.io/core", "orders", "nightly"].map(|name| left.contains(name));
+        ensure!(is_left == [true, false, false], "the release has left {left}");
         upgrade(scenario, "cluster.replicas=3").await
     });
 }
