@@ -26,7 +26,7 @@ use crate::{
 /// How often writes are tried while an alarm stands.
 const TRIES: usize = 3;
 
-/// Long enough for an election and for the time that the next leader adds to leases. Requests of a rough run may take longer.
+/// Long enough for an election and for the time that the next leader adds to leases. It is below the request timeout of a rough run.
 const PAUSE: u64 = 5 * SECOND;
 
 /// Raises the alarm NOSPACE, sees that it stops what it should, and disarms it, for ever.
@@ -111,7 +111,8 @@ pub(crate) fn pause_in_round(sim: &mut Sim, machine: u64, message: &Message) {
     }
 }
 
-/// A member is about to write a checkpoint. In a rough run its disk often refuses.
+/// A member is about to write a checkpoint. In a rough run the next sync of its disk often fails, in place of any
+/// trouble that was planned for the disk.
 pub(crate) fn fail_checkpoint(world: &World, disk: &SimDisk) {
     if world.is_rough && world.phase.get() == Phase::Storm && world.chance(400) {
         disk.arm(CrashPlan::FailedSync(0));

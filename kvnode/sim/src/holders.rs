@@ -116,18 +116,19 @@ async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) -> bool {
     let Some(Ok(applied)) = answer else { return false };
     let is_in_time = world.clock.micros() < until;
     if world.is_rough {
-        ask_for_revoked(&world, lease, applied.term.0).await;
+        ask_for_revoked(&world, lease, applied.index.0).await;
     }
     is_in_time
 }
 
-/// A lease was revoked in `term`. The leader must not tell of it, also if it applies later than the member that answered.
-async fn ask_for_revoked(world: &World, lease: LeaseId, term: u64) {
+/// A lease was revoked at `index`. A leader that knows this entry to be committed must not tell of the lease, also if it applies
+/// later than the member that answered.
+async fn ask_for_revoked(world: &World, lease: LeaseId, index: u64) {
     let Some(leader) = world.leader() else { return };
     let ask =
-        move |member: Reached| async move { (member.status().term, member.time_to_live_here(lease).await) };
-    if let Some((leads, Ok(left))) = world.ask_at(leader, ask).await
-        && leads >= term
+        move |member: Reached| async move { (member.status().commit, member.time_to_live_here(lease).await) };
+    if let Some((committed, Ok(left))) = world.ask_at(leader, ask).await
+        && committed >= index
     {
         world.judge(Err(Violation(format!("m{leader} tells of the revoked lease {lease}: {left:?}"))));
     }

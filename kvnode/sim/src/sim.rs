@@ -57,7 +57,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Whether the run has [`hardships`]. The seed says it, and no dice, so the other runs do not depend on them.
+    /// Whether the run has [`hardships`]. No random number is drawn for this, so the other runs do not depend on them.
     pub(crate) fn is_rough(self) -> bool {
         self.judge == Judge::Own && self.seed % 8 == 7
     }
