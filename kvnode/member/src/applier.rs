@@ -384,7 +384,6 @@ impl Applier {
         let conf_state =
             answer.map_err(|e| ApplyFailure::ConfChange { index: index.0, what: e.to_string() })?;
         info!(change = ?outcome, voters = ?conf_state.voters, learners = ?conf_state.learners, "applied a configuration change");
-        self.store.set_conf_state(conf_state);
         // Gone members' connections end, and new ones are dialled.
         effects.push_back(Effect::Members(self.store.view()));
         Ok(())

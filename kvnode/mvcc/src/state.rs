@@ -103,7 +103,7 @@ impl View {
         (self.0.applied, self.0.term)
     }
 
-    /// Raft's configuration, as [`crate::Store::set_conf_state`] gave it.
+    /// Voters and learners as of this state, for raft; `None` before the first membership change.
     #[must_use]
     pub fn conf_state(&self) -> Option<ConfState> {
         self.0.conf_state.as_deref().cloned()

@@ -185,7 +185,7 @@ impl Store {
         self.state.kv.revision
     }
 
-    /// Raft's configuration after a membership change; files carry it.
+    /// Sets the voters and learners that files tell raft of. A membership change does so by itself.
     pub fn set_conf_state(&mut self, conf_state: ConfState) {
         self.state.conf_state = Some(Arc::new(conf_state));
     }
@@ -217,7 +217,8 @@ impl Store {
         (self.state.applied, self.state.term) = (index, term);
     }
 
-    /// Applies a membership change. The caller then tells raft and calls [`Self::set_conf_state`].
+    /// Applies a membership change. The caller then tells raft, which may be further already: a snapshot can overtake the change.
+    /// So the configuration of this state follows from its own members.
     ///
     /// # Errors
     /// The change is not valid (any more); nothing changed, and raft must be given a change of node 0 instead.
@@ -228,7 +229,9 @@ impl Store {
         change: &ConfChange,
     ) -> Result<ConfChangeOutcome, MembershipError> {
         self.apply_empty(index, term);
-        self.state.membership.apply(change, self.config.max_learners)
+        let outcome = self.state.membership.apply(change, self.config.max_learners)?;
+        self.set_conf_state(self.state.membership.conf_state().unwrap_or_default());
+        Ok(outcome)
     }
 
     /// Applies what a committed entry asks for.

@@ -18,6 +18,7 @@ use crate::{
     clock::SECOND,
     history::{Change, History},
     holders::lease_of,
+    rest::conf_state,
 };
 
 /// A broken promise.
@@ -127,6 +128,11 @@ impl Oracle {
         let learners = view.members().iter().filter(|member| member.is_learner).count();
         if learners > LEARNERS_MAX {
             return Err(Violation(format!("m{member} has {learners} learners at index {index}")));
+        }
+        if view.conf_state().is_some_and(|told| told != conf_state(view)) {
+            return Err(Violation(format!(
+                "at index {index} the files of m{member} would name other members than it has"
+            )));
         }
         if index.0 % HASH_EVERY != 0 {
             return Ok(());

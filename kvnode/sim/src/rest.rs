@@ -152,7 +152,7 @@ pub(crate) fn judge_members(machine: u64, process: &Process, view: &View) -> Jud
 }
 
 /// The members of a state as raft should count them.
-fn conf_state(view: &View) -> ConfState {
+pub(crate) fn conf_state(view: &View) -> ConfState {
     let members = view.members();
     let ids = |are_learners: bool| {
         let mut ids: Vec<u64> =

@@ -152,9 +152,11 @@ fn nothing_behind_a_membership_change_is_applied_before_raft_knows_it() {
     let effects = applying.effects();
     assert_eq!(names(&effects).last(), Some(&"change"));
     assert_eq!(applying.member.reader().view().applied().0, RaftIndex(0), "half of a change is not shown");
-    applying.jobs.push_back(ApplyJob::Members(Ok(conf_state())));
+    // A snapshot has overtaken the change, and raft answers with the members of that.
+    applying.jobs.push_back(ApplyJob::Members(Ok(raftpb::ConfState { voters: vec![7, 8], ..conf_state() })));
     let effects = applying.effects();
     assert_eq!(names(&effects)[..4], ["members", "applied", "answers", "report"]);
+    assert_eq!(applying.member.reader().view().conf_state(), Some(conf_state()));
     assert_eq!(applying.member.reader().view().applied().0, RaftIndex(2));
 }
 
