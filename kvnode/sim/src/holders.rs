@@ -38,7 +38,7 @@ async fn take_lease(user: &mut User) {
     while user.world.phase.get() == Phase::Storm
         && !user.world.is_new()
         && let Some((lease, key)) = grant(user, revoked, draw_seconds(&user.world)).await
-        && hold(user, lease, &key).await
+        && hold(user, lease, &key, revoked.is_some()).await
         // That judge knows a lease by the name of its key.
         && !user.world.is_for_etcd()
     {
@@ -77,7 +77,7 @@ pub fn lease_of(key: &[u8]) -> Option<i64> {
 }
 
 /// Renews it for a while. Returns whether it was revoked in its time, so that no leader is about to revoke its ID.
-async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) -> bool {
+async fn hold(user: &mut User, lease: LeaseId, key: &Bytes, is_reused: bool) -> bool {
     let world = Rc::clone(&user.world);
     // Some holders keep their connection to the member that leads now, whatever becomes of it.
     let kept = world.leader().filter(|_| world.chance(500));
@@ -99,7 +99,9 @@ async fn hold(user: &mut User, lease: LeaseId, key: &Bytes) -> bool {
                 return false;
             }
             Some(Ok(seconds)) => {
-                let lives = u64::try_from(seconds).unwrap_or(0) * SECOND;
+                let told = u64::try_from(seconds).unwrap_or(0) * SECOND;
+                // A renewal does not wait for the applier. A leader that is behind may still tell the time of the former lease.
+                let lives = if is_reused { told.min(world.oracle.borrow().granted(key)) } else { told };
                 world.oracle.borrow_mut().lease_lives(key, began, lives, world.clock.micros());
                 world.stats.borrow_mut().renewals += 1;
                 ask_leader(&world, lease, key).await;

@@ -208,6 +208,11 @@ impl Oracle {
         lease.until = lease.until.max(until);
     }
 
+    /// How long a lease lives by its grant.
+    pub fn granted(&self, key: &Bytes) -> u64 {
+        self.leases.get(key).map_or(0, |lease| lease.lives)
+    }
+
     /// A lease that was not seen to end, if there is one.
     pub fn living_lease(&self) -> Option<i64> {
         let living = self.leases.iter().filter(|(_, lease)| lease.gone.is_none());

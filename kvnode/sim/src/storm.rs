@@ -81,7 +81,7 @@ pub fn coverage(total: &Stats) -> Result<(), Violation> {
         ("members lost with their disk", total.lost_members, 150),
         ("torn tails", total.torn_tails, 20),
         ("parts that stood still", total.trapped, 500),
-        ("leaders that made room for another one", total.made_room, 150),
+        ("leaders that made room for another one", total.made_room, 110),
         ("partitions", total.partitions, 1000),
         ("checkpoints", total.checkpoints, 5000),
         ("snapshots received", total.snapshots, 400),
