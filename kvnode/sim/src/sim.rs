@@ -371,6 +371,11 @@ impl Sim {
             Event::End { .. } => {
                 if let Some(process) = &mut home.process {
                     process.parts.end();
+                    // It applies what is committed before it ends, which may be a change of the members.
+                    if let (_, Some(members)) = process.outbox.take() {
+                        let index = process.member.reader().view().applied().0.0;
+                        self.world.members.borrow_mut().note(index, members);
+                    }
                 }
                 let powered = home.disk.powered();
                 if powered {
